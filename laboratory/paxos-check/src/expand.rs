@@ -1,5 +1,6 @@
 //! Expands states in parallel, with a result that doesn't depend on the number of threads. To *expand* a state is to
-//! try its choices and collect the states that they lead to.
+//! try its choices (the possible next steps) and collect the states that they lead to. States are identified by their
+//! number, in order of discovery.
 //!
 //! The states at one depth are expanded in batches. Each thread repeatedly takes the next unclaimed chunk of the batch.
 //! The threads only read the set of states that were known before the batch, and never modify it.
@@ -132,6 +133,7 @@ fn expand_in_parallel(batch: Range<usize>, mut workers: Vec<Worker<'_>>, stop: &
         }
     };
 
+    // Start no more threads than there are chunks. The calling thread runs the first worker.
     workers.truncate(batch.len().div_ceil(STATES_PER_CHUNK));
     let (local_worker, other_workers) = workers.split_first_mut().expect("there is at least one thread");
     thread::scope(|scope| {
@@ -149,7 +151,8 @@ fn expand_in_parallel(batch: Range<usize>, mut workers: Vec<Worker<'_>>, stop: &
 }
 
 impl Expansion {
-    /// Tries every choice in `entry` that isn't asleep, and collects the resulting states that aren't known yet.
+    /// Tries the choices of the state `parent`, whose data is in `entry`, and collects the resulting states that aren't
+    /// known yet. Skips the choices that are *asleep*, which can only lead to known states (see `sleep_sets.rs`).
     fn expand_state<P: Checkable>(
         &mut self,
         parent: usize,

@@ -66,6 +66,7 @@ impl Shard {
         true
     }
 
+    /// Enlarges the table by a quarter and reinserts every fingerprint.
     fn grow(&mut self) {
         let new_buckets = vec![EMPTY; self.buckets.len() + self.buckets.len() / 4];
         for fingerprint in std::mem::replace(&mut self.buckets, new_buckets) {

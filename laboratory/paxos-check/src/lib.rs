@@ -2,7 +2,8 @@
 //! [`World`](paxos_sim::World), in breadth-first order.
 //!
 //! Starting from one state of the cluster, the search tries every *choice* (a possible next step, such as delivering a
-//! message) that the [`Bounds`] allow. It ends in one of three ways:
+//! message) that the [`Bounds`] allow. The bounds list the clients' requests and limit the faults. The search ends in
+//! one of three ways:
 //!
 //! - **An invariant is violated.** The search reports a *shortest* counterexample, because a breadth-first search has
 //!   already checked every shorter run within the bounds. That run may still contain a disk sync that has nothing to do

@@ -1,4 +1,5 @@
-//! The model checker's main loop: a breadth-first search that expands the states at each depth in batches.
+//! The model checker's main loop: a breadth-first search that expands the states at each depth (a *level*) in batches.
+//! States are numbered in order of discovery, so each level and each batch is a range of numbers.
 
 use std::{
     io,
@@ -53,6 +54,7 @@ pub fn check_with_file<P: Checkable>(
     run_search(initial, bounds, limits, Some(StateFile::open(path, &description)?), &mut on_progress)
 }
 
+/// Runs the search for [`check`] and [`check_with_file`].
 #[inline(never)]
 fn run_search<P: Checkable>(
     initial: &World<P>,
@@ -97,6 +99,7 @@ fn run_search<P: Checkable>(
                 search.save_batch(batch.start, search.choices_tried - choices_before)?;
             }
 
+            // The frontier consists of the rest of this level and the states found so far in the next one.
             let progress = search.progress(depth + 1, remaining_in_level + search.steps.len() - level.end);
             on_progress(&progress);
             if progress.bytes >= limits.bytes || stopped || limits.stop.load(Ordering::Relaxed) {
@@ -104,6 +107,7 @@ fn run_search<P: Checkable>(
             }
         }
 
+        // The states that this level has added form the next level.
         level = level.end..search.steps.len();
         if level.is_empty() {
             break Verdict::Holds;

@@ -9,10 +9,11 @@
 //!              └ version                        └ choices       └ nanoseconds     └ new states
 //! ```
 //!
-//! Numbers are little-endian. Each new state consists of its fingerprint (`u64`), its parent (`u32`), and the index of
-//! the choice that leads to it from that parent (`u16`). The text describes the search: the model, its setting, bounds
-//! and invariants, and the fingerprint of the initial state. It omits the limits, because a search may be resumed with
-//! different ones.
+//! Numbers are little-endian. In a batch, `found` counts the new states, `tried` counts the choices, and `first` is the
+//! first state that was expanded. Each new state consists of its fingerprint (`u64`), its parent (`u32`), and the index
+//! of the choice that leads to it from that parent (`u16`). The text describes the search: the model, its setting,
+//! bounds and invariants, and the fingerprint of the initial state. It omits the limits, because a search may be
+//! resumed with different ones.
 //!
 //! Each batch is appended in a single write, once all its states have been expanded. A resumed search runs the usual
 //! loop but reads the batches from the file instead of expanding them, so it ends with the same counts. If the program
@@ -222,6 +223,7 @@ fn read_batch(file: &mut impl io::Read, remaining_bytes: u64) -> io::Result<Batc
     file.read_exact(&mut state_bytes)?;
     let checksum = state_bytes.split_off(state_bytes.len() - 4);
     if crc32fast::hash(&state_bytes).to_le_bytes() != *checksum {
+        // A bad checksum indicates a torn write only if this is the last batch in the file.
         return Ok(if remaining_bytes == length { BatchRead::Torn } else { BatchRead::Damaged });
     }
 
@@ -305,6 +307,7 @@ const RESTART_HELP: &str = "help: specify a new file to start the search from sc
 const MAGIC: &[u8] = b"PXSTATES";
 /// The version of the file format. Files with any other version are rejected.
 const FORMAT_VERSION: u32 = 1;
+/// How much of a file is read to explain why its header doesn't match.
 const MAX_FILE_HEADER_BYTES: u64 = 1 << 16;
 /// The size of a batch's fixed fields and their checksum.
 const BATCH_HEADER_BYTES: usize = 32;

@@ -78,8 +78,8 @@ impl<'a, P: Checkable> Walker<'a, P> {
         child.state = state;
         child.world.clone_from(&parent.world);
         child.world.apply_within(self.bounds, choice, &mut ());
-        // The invariants were already checked when the search found this state. This call only marks its slots as
-        // checked.
+        // The invariants were already checked when the search found this state. With an empty list of invariants, this
+        // call only marks the log slots that have changed as checked.
         let _ = child.world.newly_violated(&[]);
 
         child.choices.clear();

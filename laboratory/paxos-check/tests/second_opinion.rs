@@ -1,4 +1,5 @@
-//! Cross-checks our model checker against Stateright: both must find the same number of states in the same worlds.
+//! Cross-checks our model checker against the Stateright library: both must find the same number of states in the same
+//! simulated cluster (a `World`).
 //!
 //! Run it with `cargo test -p paxos-check --features stateright`.
 
@@ -12,23 +13,26 @@ use stateright::{Checker, Model, Property};
 
 /// Adapts a world and its bounds to Stateright's `Model` trait.
 #[derive(Clone)]
-struct WorldModel(World<Replica<char>>, Bounds<Request<char>>);
+struct WorldModel {
+    initial: World<Replica<char>>,
+    bounds: Bounds<Request<char>>,
+}
 
 impl Model for WorldModel {
     type State = World<Replica<char>>;
     type Action = ChoiceOf<Replica<char>>;
 
     fn init_states(&self) -> Vec<Self::State> {
-        vec![self.0.clone()]
+        vec![self.initial.clone()]
     }
 
     fn actions(&self, state: &Self::State, actions: &mut Vec<Self::Action>) {
-        state.choices(&self.1, actions);
+        state.choices(&self.bounds, actions);
     }
 
     fn next_state(&self, state: &Self::State, action: Self::Action) -> Option<Self::State> {
         let mut next = state.clone();
-        next.apply_within(&self.1, &action, &mut ());
+        next.apply_within(&self.bounds, &action, &mut ());
         Some(next)
     }
 
@@ -51,7 +55,7 @@ fn count_states_with_both_checkers(node_count: u8, disk: Disk, fault_bounds: Bou
     let our_report = check(&world, &bounds, &Limits::default(), |_| {});
     assert_eq!(our_report.verdict, Verdict::Holds);
 
-    let stateright_checker = WorldModel(world, bounds).checker().spawn_bfs().join();
+    let stateright_checker = WorldModel { initial: world, bounds }.checker().spawn_bfs().join();
     stateright_checker.assert_properties();
     assert_eq!(stateright_checker.unique_state_count(), our_report.progress.states);
     our_report.progress.states
@@ -61,8 +65,7 @@ fn count_states_with_both_checkers(node_count: u8, disk: Disk, fault_bounds: Bou
 fn both_checkers_count_the_same_states() {
     let no_faults = Bounds::requests(Vec::new());
     assert_eq!(count_states_with_both_checkers(3, Disk::AtOnce, no_faults.clone()), 69_278);
-    assert!(
-        count_states_with_both_checkers(2, Disk::Manual, Bounds { crashes: 1, duplicates: 1, fires: 1, ..no_faults })
-            > 1_000
-    );
+
+    let one_of_each_fault = Bounds { crashes: 1, duplicates: 1, fires: 1, ..no_faults };
+    assert!(count_states_with_both_checkers(2, Disk::Manual, one_of_each_fault) > 1_000);
 }

@@ -20,9 +20,12 @@ use tempfile::TempDir;
 type BasicWorld = World<Replica<char>>;
 type BasicReport = Report<ChoiceOf<Replica<char>>>;
 
-/// Three nodes, two of which propose. Nodes receive their own messages immediately. This gives 69,278 states in more
-/// than 20 batches.
-fn model() -> (BasicWorld, Bounds<Request<char>>) {
+const BATCH_HEADER_BYTES: usize = 32;
+const STATE_BYTES: usize = 14;
+
+/// Returns the Basic Paxos cluster that the tests search, and its bounds. Two of its three nodes propose, and nodes
+/// receive their own messages immediately. This gives 69,278 states in more than 20 batches.
+fn world_and_bounds() -> (BasicWorld, Bounds<Request<char>>) {
     let quorums = Quorums::majority(NodeSet::first(3)).expect("three nodes");
     let setting = Setting { disk: Disk::AtOnce, loopback: Loopback::AtOnce, ..Setting::new(quorums) };
     let requests = vec![(NodeId(1), Request::Propose('a')), (NodeId(2), Request::Propose('b'))];
@@ -32,8 +35,7 @@ fn model() -> (BasicWorld, Bounds<Request<char>>) {
 /// A resumed search compares this text with the one in its file, so rewording it would make saved files unusable.
 #[test]
 fn the_search_description_keeps_its_wording() {
-    let directory = tempfile::tempdir().expect("a temporary directory");
-    let file = directory.path().join("states");
+    let (_directory, file) = temp_state_file();
     let invariants = vec![Invariant::Agreement, Invariant::Validity];
     search_with_file(&file, &Limits { depth: 1, invariants, ..Limits::default() }).expect("a new file");
 
@@ -52,18 +54,28 @@ fn temp_state_file() -> (TempDir, PathBuf) {
 }
 
 fn search_with_file(file: &Path, limits: &Limits) -> io::Result<BasicReport> {
-    let (world, bounds) = model();
+    let (world, bounds) = world_and_bounds();
     check_with_file(&world, &bounds, limits, (file, "basic"), |_| {})
 }
 
-/// Returns the verdict and the counts of a report, which don't depend on the machine.
-fn summary(report: &BasicReport) -> (Verdict<ChoiceOf<Replica<char>>>, [usize; 5]) {
+/// The verdict and the counts of a report, which don't depend on the machine.
+#[derive(Debug, PartialEq)]
+struct Summary {
+    verdict: Verdict<ChoiceOf<Replica<char>>>,
+    states: usize,
+    choices: usize,
+    depth: usize,
+    frontier: usize,
+    bytes: usize,
+}
+
+fn summary(report: &BasicReport) -> Summary {
     let Progress { states, choices, depth, frontier, bytes, .. } = report.progress;
-    (report.verdict.clone(), [states, choices, depth, frontier, bytes])
+    Summary { verdict: report.verdict.clone(), states, choices, depth, frontier, bytes }
 }
 
 fn search_without_file(limits: &Limits) -> BasicReport {
-    let (world, bounds) = model();
+    let (world, bounds) = world_and_bounds();
     check(&world, &bounds, limits, |_| {})
 }
 
@@ -71,15 +83,16 @@ fn search_without_file(limits: &Limits) -> BasicReport {
 fn resuming_after_a_limit_gives_the_same_result() {
     let (_directory, file) = temp_state_file();
     let expected = summary(&search_without_file(&Limits::default()));
-    assert_eq!(expected.1[0], 69_278);
+    assert_eq!(expected.states, 69_278);
 
     let state_limits = [1, 500, 9_001, 30_000, 69_277].map(|states| Limits { states, ..Limits::default() });
-    // By then, the file contains more states than the depth limits allow, and the search must ignore the extra ones.
+    // The depth limits are tried last. By then, the file has more states than they allow, which the search must ignore.
     let depth_limits = [3, 15].map(|depth| Limits { depth, ..Limits::default() });
     for limits in state_limits.iter().chain(&depth_limits) {
         let report = search_with_file(&file, limits).expect("the search continues");
         assert_eq!(summary(&report), summary(&search_without_file(limits)), "{limits:?}");
     }
+
     assert_eq!(summary(&search_with_file(&file, &Limits::default()).expect("the search continues")), expected);
 
     let bytes = fs::read(&file).expect("the file");
@@ -93,7 +106,7 @@ fn resuming_after_a_limit_gives_the_same_result() {
 #[test]
 fn a_stopped_search_keeps_its_progress() {
     let (_directory, file) = temp_state_file();
-    let (world, bounds) = model();
+    let (world, bounds) = world_and_bounds();
 
     // Stop the search before it starts. States that it hasn't expanded must not be saved as expanded.
     let limits = Limits { stop: Arc::new(true.into()), ..Limits::default() };
@@ -128,11 +141,8 @@ fn a_search_resumes_from_a_truncated_file() {
     // Truncate the file to nothing, inside its header, or inside a batch.
     for length in (0..bytes.len()).step_by(90_001).chain([7, 40, bytes.len() - 1, bytes.len() - 20]) {
         fs::write(&file, &bytes[..length]).expect("the file");
-        assert_eq!(
-            summary(&search_with_file(&file, &limits).expect("the search continues")),
-            expected,
-            "of {length} bytes"
-        );
+        let report = search_with_file(&file, &limits).expect("the search continues");
+        assert_eq!(summary(&report), expected, "of {length} bytes");
         assert_eq!(fs::metadata(&file).expect("the file").len(), bytes.len() as u64, "of {length} bytes");
     }
 
@@ -149,7 +159,7 @@ fn an_unusable_file_is_rejected_and_left_unchanged() {
     search_with_file(&file, &Limits { states: 40_000, ..Limits::default() }).expect("a new file");
     let bytes = fs::read(&file).expect("the file");
 
-    // Files that aren't valid state files.
+    // Files that aren't valid state files. Byte 8 is in the format version, and byte 20 is in the description.
     let with_flipped_bits = |offset: usize, mask: u8| {
         let mut corrupted = bytes.clone();
         corrupted[offset] ^= mask;
@@ -168,7 +178,7 @@ fn an_unusable_file_is_rejected_and_left_unchanged() {
     }
 
     // A valid file that belongs to a different search.
-    let (world, bounds) = model();
+    let (world, bounds) = world_and_bounds();
     let assert_search_rejected =
         |model: &str, bounds: &Bounds<Request<char>>, limits: &Limits, expected_message: &str| {
             assert_rejected(&file, &bytes, expected_message, || {
@@ -195,19 +205,23 @@ fn a_file_written_by_different_code_is_rejected() {
     let bytes = fs::read(&file).expect("the file");
 
     // Locate the first batch's states, using the layout described in `src/state_file.rs`.
-    let description_len = u32::from_le_bytes(bytes[12..16].try_into().expect("four bytes")) as usize;
+    let u32_at = |offset: usize| u32::from_le_bytes(bytes[offset..offset + 4].try_into().expect("four bytes")) as usize;
+    let description_len = u32_at(12);
     let batch_start = 16 + description_len + 4;
-    let state_count = u32::from_le_bytes(bytes[batch_start..batch_start + 4].try_into().expect("four bytes")) as usize;
+    let state_count = u32_at(batch_start);
     assert!(state_count > 1, "the first choice can be the request of either proposer");
-    let state_range = batch_start + 32..batch_start + 32 + state_count * 14;
+    let states_start = batch_start + BATCH_HEADER_BYTES;
+    let state_range = states_start..states_start + state_count * STATE_BYTES;
 
     // Each case changes one byte of the first new state: first in its fingerprint, then twice in the index of the
     // choice that led to it.
-    for (offset, mask) in [(state_range.start, 1), (state_range.start + 12, 1), (state_range.start + 12, 90)] {
+    let choice_index_offset = states_start + 12;
+    for (offset, mask) in [(states_start, 1), (choice_index_offset, 1), (choice_index_offset, 90)] {
         let mut modified = bytes.clone();
         modified[offset] ^= mask;
         let checksum = crc32fast::hash(&modified[state_range.clone()]);
         modified[state_range.end..state_range.end + 4].copy_from_slice(&checksum.to_le_bytes());
+
         assert_rejected(&file, &modified, "was written by a different version of the code: state 0", || {
             search_with_file(&file, &Limits::default())
         });

@@ -22,7 +22,7 @@ pub fn needs(tools: TokenStream, test: TokenStream) -> TokenStream {
     let is_required = env::var_os("PAXOS_TOOLS").is_some_and(|value| value == "required");
 
     let mut code: TokenStream =
-        test_prefix(&tools.to_string(), is_required).parse().expect("the generated code should be valid Rust");
+        code_before_test(&tools.to_string(), is_required).parse().expect("the generated code should be valid Rust");
 
     code.extend(test);
     code
@@ -30,17 +30,17 @@ pub fn needs(tools: TokenStream, test: TokenStream) -> TokenStream {
 
 /// Generates the code to put in front of a test that needs `tools`, a comma-separated list. This is empty if all the
 /// tools are available. Otherwise it is an `#[ignore]` attribute, or a `compile_error!` if `is_required` is true.
-fn test_prefix(tools: &str, is_required: bool) -> String {
+fn code_before_test(tools: &str, is_required: bool) -> String {
     let tools = tools.split(',').map(|tool| tool.trim().trim_matches('"'));
-    let missing: Vec<&str> = tools.filter(|tool| !is_available(tool)).collect();
-    if missing.is_empty() {
+    let missing_tools: Vec<&str> = tools.filter(|tool| !is_available(tool)).collect();
+    if missing_tools.is_empty() {
         return String::new();
     }
 
-    let missing = missing.join(", ");
+    let names = missing_tools.join(", ");
     if is_required {
         return format!(
-            "compile_error!(\"this test needs {missing}, and cannot be skipped because PAXOS_TOOLS=required is set\\n\
+            "compile_error!(\"this test needs {names}, and cannot be skipped because PAXOS_TOOLS=required is set\\n\
              help: see `.ci/run` for the packages to install\");"
         );
     }
@@ -50,18 +50,22 @@ fn test_prefix(tools: &str, is_required: bool) -> String {
     format!(
         "const _: Option<&str> = option_env!(\"PAXOS_TOOLS\");
         #[allow(unused_attributes)]
-        #[ignore = \"needs {missing}. Once that is available, rerun with PAXOS_TOOLS=new to detect it\"]"
+        #[ignore = \"needs {names}. Once that is available, rerun with PAXOS_TOOLS=new to detect it\"]"
     )
 }
 
+/// Whether `tool` can be used on this machine. See `needs` for the kinds of tool.
 fn is_available(tool: &str) -> bool {
     let unshare_args = ["--net", "--pid", "--fork", "--mount-proc", "true"];
     match tool {
         // Debian installs the package only for the system's Python, which may not be the first one on the `PATH`.
-        "grpcio" => ["/usr/bin/python3", "python3"].iter().any(|python| succeeds(python, &["-c", "import grpc"])),
+        "grpcio" => {
+            ["/usr/bin/python3", "python3"].iter().any(|python| runs_successfully(python, &["-c", "import grpc"]))
+        }
         "namespaces" => {
-            succeeds("unshare", &unshare_args)
-                || succeeds("unshare", &[&["--map-root-user"], &unshare_args[..]].concat())
+            // A user other than root first needs a user namespace in which to be root.
+            runs_successfully("unshare", &unshare_args)
+                || runs_successfully("unshare", &[&["--map-root-user"], &unshare_args[..]].concat())
         }
         program => {
             let path = env::var_os("PATH").unwrap_or_default();
@@ -73,7 +77,7 @@ fn is_available(tool: &str) -> bool {
 }
 
 /// Runs a program silently and returns whether it succeeded.
-fn succeeds(program: &str, arguments: &[&str]) -> bool {
+fn runs_successfully(program: &str, arguments: &[&str]) -> bool {
     let status = Command::new(program).args(arguments).stdout(Stdio::null()).stderr(Stdio::null()).status();
     status.is_ok_and(|status| status.success())
 }
@@ -85,8 +89,8 @@ mod tests {
     #[test]
     fn a_missing_tool_ignores_the_test_unless_tools_are_required() {
         let tools = r#""cargo", "no-such-tool""#;
-        assert!(test_prefix(tools, false).contains(r#"#[ignore = "needs no-such-tool. "#));
-        assert!(test_prefix(tools, true).starts_with(r#"compile_error!("this test needs no-such-tool, "#));
-        assert_eq!(test_prefix(r#""cargo""#, false), "");
+        assert!(code_before_test(tools, false).contains(r#"#[ignore = "needs no-such-tool. "#));
+        assert!(code_before_test(tools, true).starts_with(r#"compile_error!("this test needs no-such-tool, "#));
+        assert_eq!(code_before_test(r#""cargo""#, false), "");
     }
 }

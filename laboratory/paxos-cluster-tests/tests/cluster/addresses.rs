@@ -8,7 +8,7 @@ use paxos_process::NodeId;
 use paxos_testbed::{Logs, poll, reserve_addresses};
 use tempfile::TempDir;
 
-use crate::support::{Guard, ends_with, eventually, paxos, run, run_with_retries};
+use crate::support::{EXIT_NEGATIVE, Guard, ends_with, eventually, paxos, run, run_with_retries};
 
 /// Nine numbered "machines" on the loopback interface, each with its own address and data directory.
 ///
@@ -24,7 +24,7 @@ pub(crate) struct Machines {
 
 impl Machines {
     /// Prepares the machines without starting any nodes.
-    pub(crate) fn empty(protocol: &'static str) -> Self {
+    pub(crate) fn without_nodes(protocol: &'static str) -> Self {
         let temp_dir = tempfile::tempdir().unwrap();
         Self {
             protocol,
@@ -37,7 +37,7 @@ impl Machines {
 
     /// Creates a cluster on the first three machines, and writes the key `first` through each of them.
     pub(crate) fn with_cluster(protocol: &'static str) -> Self {
-        let mut machines = Self::empty(protocol);
+        let mut machines = Self::without_nodes(protocol);
         machines.start("1 2 3", "1 2 3", "--new-cluster");
         for machine in 1..=3 {
             machines.run_ok("kv put first 1", machine);
@@ -54,15 +54,16 @@ impl Machines {
     pub(crate) fn start(&mut self, nodes: &str, peers: &str, options: &str) {
         // An entry's first digit is the node ID and its last digit is the machine, so `3` is short for `3=3`.
         let parse_placement = |entry: &str| (entry.as_bytes()[0] - b'0', entry.as_bytes()[entry.len() - 1] - b'0');
-        let peers: Vec<_> = peers
-            .split(' ')
-            .map(parse_placement)
-            .map(|(id, machine)| format!("{id}={}", self.address(machine)))
-            .collect();
+        let mut peer_entries = Vec::new();
+        for (id, machine) in peers.split(' ').map(parse_placement) {
+            peer_entries.push(format!("{id}={}", self.address(machine)));
+        }
+        let peer_list = peer_entries.join(",");
 
         for (id, machine) in nodes.split(' ').map(parse_placement) {
             self.kill(machine);
-            let mut node = paxos(&format!("node --id {id} --data {machine} --peers {} {options}", peers.join(",")));
+
+            let mut node = paxos(&format!("node --id {id} --data {machine} --peers {peer_list} {options}"));
             let log = fs::File::create(self.temp_dir.path().join(format!("{machine}.log"))).unwrap();
             node.args(["--protocol", self.protocol]).current_dir(&self.temp_dir).stderr(log);
             self.processes.insert(machine, Guard::spawn(&mut node));
@@ -86,10 +87,11 @@ impl Machines {
     /// Kills the node on machine `from` and copies its data to machine `to`.
     pub(crate) fn copy_data(&mut self, from: u8, to: u8) {
         self.kill(from);
-        let [from, to] = [from, to].map(|machine| self.temp_dir.path().join(machine.to_string()));
-        fs::create_dir(&to).unwrap();
-        for file in fs::read_dir(from).unwrap().map(Result::unwrap) {
-            fs::copy(file.path(), to.join(file.file_name())).unwrap();
+
+        let target_dir = self.path(to);
+        fs::create_dir(&target_dir).unwrap();
+        for file in fs::read_dir(self.path(from)).unwrap().map(Result::unwrap) {
+            fs::copy(file.path(), target_dir.join(file.file_name())).unwrap();
         }
     }
 
@@ -126,24 +128,16 @@ fn a_mistyped_address_gets_no_vote_and_a_dead_node_is_replaced_only_once() {
         machines.start("4", "1 4", "--join");
 
         // An address that already belongs to a member is rejected.
-        ends_with(
-            &mut machines.command(&format!("members replace 3 4={}", machines.address(3)), 1),
-            1,
-            &["another port", "members remove 3"],
-        );
-        ends_with(
-            &mut machines.command(&format!("members move 3={}", machines.address(2)), 1),
-            1,
-            &["n2 already has the address"],
-        );
+        let mut replace = machines.command(&format!("members replace 3 4={}", machines.address(3)), 1);
+        ends_with(&mut replace, EXIT_NEGATIVE, &["another port", "members remove 3"]);
+        let mut move_n3 = machines.command(&format!("members move 3={}", machines.address(2)), 1);
+        ends_with(&mut move_n3, EXIT_NEGATIVE, &["n2 already has the address"]);
 
         machines.run_ok(&format!("members add --learner 5={}", machines.address(5)), 1);
+
         // n4 runs on machine 4, but the operator gives the address of machine 9.
-        machines.follow_advice(
-            &format!("members replace 3 4={} --wait 1s", machines.address(9)),
-            1,
-            &format!("members move 4={}", machines.address(4)),
-        );
+        let mistyped_change = format!("members replace 3 4={} --wait 1s", machines.address(9));
+        machines.follow_advice(&mistyped_change, 1, &format!("members move 4={}", machines.address(4)));
         eventually("the learner is advised", || {
             let (_, stdout, _) = run(&mut machines.command("members", 1));
             stdout.contains("members replace 3 4 --to")
@@ -153,7 +147,7 @@ fn a_mistyped_address_gets_no_vote_and_a_dead_node_is_replaced_only_once() {
         for _ in 0..2 {
             machines.run_ok(&format!("members replace 3 4={}", machines.address(4)), 1);
         }
-        ends_with(&mut machines.command("members replace 3 5", 1), 1, &["already replaced or removed n3"]);
+        ends_with(&mut machines.command("members replace 3 5", 1), EXIT_NEGATIVE, &["already replaced or removed n3"]);
         machines.follow_advice("members replace 3 5", 1, "members remove 5");
 
         machines.run_ok("kv transfer 4", 1);
@@ -165,9 +159,8 @@ fn a_mistyped_address_gets_no_vote_and_a_dead_node_is_replaced_only_once() {
 fn a_node_moves_while_the_others_keep_their_options() {
     for protocol in ["multi", "raft"] {
         let mut machines = Machines::with_cluster(protocol);
-        let client =
-            Client::new(Config::new((1..=3).map(|id| (NodeId(id), machines.address(id))).collect(), "paxos".into()))
-                .unwrap();
+        let nodes = (1..=3).map(|id| (NodeId(id), machines.address(id))).collect();
+        let client = Client::new(Config::new(nodes, "paxos".into())).unwrap();
 
         // n3 moves to machine 6.
         machines.copy_data(3, 6);
@@ -177,11 +170,8 @@ fn a_node_moves_while_the_others_keep_their_options() {
         eventually("a client with the old address writes", || client.put("second", "2").is_ok());
 
         // A move to a wrong address can be undone by following the advice.
-        machines.follow_advice(
-            &format!("members move 2={} --wait 500ms", machines.address(9)),
-            1,
-            &format!("members move 2={}", machines.address(2)),
-        );
+        let mistyped_move = format!("members move 2={} --wait 500ms", machines.address(9));
+        machines.follow_advice(&mistyped_move, 1, &format!("members move 2={}", machines.address(2)));
 
         // n1 is down during the next move, and afterwards needs the moved node for a quorum.
         machines.kill(1);
@@ -189,6 +179,7 @@ fn a_node_moves_while_the_others_keep_their_options() {
         machines.start("2=5 3=6", "1 2=5 3=6", "");
         machines.run_ok(&format!("members move 2={}", machines.address(5)), 6);
         machines.run_ok("kv transfer 2", 6);
+
         machines.kill(6);
         machines.start("1", "1 2 3", "");
         machines.run_ok("kv put third 3", 5);
@@ -198,14 +189,15 @@ fn a_node_moves_while_the_others_keep_their_options() {
 #[test]
 fn a_founder_that_lost_its_data_does_not_run_a_second_cluster() {
     for (protocol, advice) in [("multi", "with --join"), ("raft", "members replace 1")] {
-        let mut machines = Machines::empty(protocol);
+        let mut machines = Machines::without_nodes(protocol);
         machines.start("1", "1", "--new-cluster");
         machines.start("2", "1 2", "--join");
         machines.run_ok(&format!("members add 2={}", machines.address(2)), 1);
 
         machines.kill(1);
-        let data_dir = machines.temp_dir.path().join("1");
+        let data_dir = machines.path(1);
         fs::remove_dir_all(&data_dir).unwrap();
+        // The first attempt leaves the marker file `second-cluster`, and the second attempt must fail too.
         for _ in 0..2 {
             machines.start("1", "1", "--new-cluster");
             assert_ne!(machines.processes.get_mut(&1).unwrap().exit_code(), Some(0));
@@ -226,8 +218,9 @@ fn a_node_detects_that_two_peers_have_swapped_addresses() {
     for machine in 2..=3 {
         machines.kill(machine);
     }
+
     for (from, to) in [("2", "aside"), ("3", "2"), ("aside", "3")] {
-        fs::rename(machines.temp_dir.path().join(from), machines.temp_dir.path().join(to)).unwrap();
+        fs::rename(machines.path(from), machines.path(to)).unwrap();
     }
     machines.start("2=3 3=2", "1 2=3 3=2", "");
 
@@ -240,9 +233,8 @@ fn a_copy_of_a_cluster_and_its_clients_do_not_affect_the_original() {
     for protocol in ["multi", "raft"] {
         let mut machines = Machines::with_cluster(protocol);
         machines.run_ok(&format!("members move 1={}", machines.address(1)), 1);
-        eventually("all nodes know", || {
-            (1..=3).all(|id| machines.temp_dir.path().join(format!("{id}/members.toml")).exists())
-        });
+        eventually("all nodes know", || (1..=3).all(|id| machines.path(format!("{id}/members.toml")).exists()));
+
         for machine in 1..=2 {
             machines.copy_data(machine, machine + 5);
         }
@@ -262,7 +254,7 @@ fn a_copy_of_a_cluster_and_its_clients_do_not_affect_the_original() {
         // The original doesn't have the key that was written to the copy.
         machines.run_ok("kv transfer 3", 1);
         let (code, ..) = run_with_retries(&mut machines.command("kv get drill", 3));
-        assert_eq!(code, 1);
+        assert_eq!(code, EXIT_NEGATIVE);
 
         let mut get_from_both = paxos(&format!("kv get drill --to {},{}", machines.address(1), machines.address(6)));
         eventually("the refusal", || {
@@ -283,7 +275,7 @@ fn a_client_avoids_another_cluster_at_the_address_of_a_dead_member() {
     for machine in 2..=3 {
         machines.kill(machine);
     }
-    fs::remove_dir_all(machines.temp_dir.path().join("3")).unwrap();
+    fs::remove_dir_all(machines.path(3)).unwrap();
     machines.start("3", "3", "--new-cluster");
     machines.run_ok("kv put other 1", 3);
 
@@ -294,11 +286,11 @@ fn a_client_avoids_another_cluster_at_the_address_of_a_dead_member() {
     });
 
     let move_to_alias = format!("members move 3=localhost:{}", machines.address(3).port());
-    ends_with(&mut machines.command(&move_to_alias, 3), 1, &["first restart it with 3=localhost"]);
+    ends_with(&mut machines.command(&move_to_alias, 3), EXIT_NEGATIVE, &["first restart it with 3=localhost"]);
 
     eventually("no node leads", || {
         let (code, ..) = run(&mut machines.command("members", 1));
-        code == 1
+        code == EXIT_NEGATIVE
     });
     assert!(client.put("third", "3").is_err());
 }

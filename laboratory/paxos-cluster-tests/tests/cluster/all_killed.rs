@@ -6,54 +6,58 @@ use std::fs;
 
 use crate::{
     local::Local,
-    support::{ends_with, eventually, paxos, processes_of},
+    support::{EXIT_FAILURE, EXIT_USAGE, ends_with, eventually, paxos, processes_of},
 };
 
 fn assert_survives_kill_and_restart(protocol: &str) {
-    let mut local = Local::start_with(&format!("--protocol {protocol}"));
-    assert_eq!(local.ok("put colour blue"), "done");
+    let mut cluster = Local::start_with(&format!("--protocol {protocol}"));
+    assert_eq!(cluster.ok("put colour blue"), "done");
 
-    let config_path = local.directory().join("cluster.toml");
+    let config_path = cluster.directory().join("cluster.toml");
     let original_config = fs::read_to_string(&config_path).unwrap();
-    ends_with(paxos("cluster --data").arg(local.directory()), 4, &["another program is already running the cluster"]);
+    ends_with(
+        paxos("cluster --data").arg(cluster.directory()),
+        EXIT_FAILURE,
+        &["another program is already running the cluster"],
+    );
 
     let has_leader = ["multi", "raft"].contains(&protocol);
     if has_leader {
-        assert_eq!(local.ok("transfer 2 --deadline 20s"), "n2 leads");
+        assert_eq!(cluster.ok("transfer 2 --deadline 20s"), "n2 leads");
     } else {
-        local.wait_for_status(0, "This store has no leader: every node serves clients.");
+        cluster.wait_for_status(0, "This store has no leader: every node serves clients.");
         eventually("n1 reports that it does not lead", || {
-            let status = local.status();
+            let status = cluster.status();
             status["leader"].is_null() && status["nodes"][0]["leads"] == false
         });
-        ends_with(&mut local.kv_command("transfer 2"), 2, &["no leader"]);
+        ends_with(&mut cluster.kv_command("transfer 2"), EXIT_USAGE, &["no leader"]);
     }
 
-    local.kill_all();
-    assert_eq!(local.ok("get colour --deadline 20s"), "blue");
+    cluster.kill_all();
+    assert_eq!(cluster.ok("get colour --deadline 20s"), "blue");
 
-    local.signal_node("n1", "TERM");
+    cluster.signal_node("n1", "TERM");
     // If n1 was the leader, the other nodes must elect a new one first. With a leaderless protocol, they accept
     // commands immediately.
-    assert_eq!(local.ok("append colour ish --deadline 20s"), "7 bytes now");
+    assert_eq!(cluster.ok("append colour ish --deadline 20s"), "7 bytes now");
 
-    local.stop();
-    assert_eq!(processes_of(local.path()), Vec::<String>::new());
+    cluster.stop();
+    assert_eq!(processes_of(cluster.path()), Vec::<String>::new());
 
     // No options are needed for the restart, because the directory stores the members, their addresses and the
     // protocol.
-    local.start_again();
-    assert_eq!(local.ok("get colour --deadline 20s"), "blueish");
-    local.wait_for_convergence();
+    cluster.start_again();
+    assert_eq!(cluster.ok("get colour --deadline 20s"), "blueish");
+    cluster.wait_for_convergence();
     assert_eq!(fs::read_to_string(&config_path).unwrap(), original_config);
-    local.stop();
+    cluster.stop();
 
     // Options that contradict the stored configuration are rejected.
     let protocol_error = format!("uses --protocol {protocol}");
     let members_error =
         if has_leader { "members` while the cluster is running" } else { "doesn't support membership changes" };
     for (option, reason) in [("--protocol cas", protocol_error.as_str()), ("--nodes 5", members_error)] {
-        ends_with(paxos(&format!("cluster {option} --data")).arg(local.directory()), 2, &[reason]);
+        ends_with(paxos(&format!("cluster {option} --data")).arg(cluster.directory()), EXIT_USAGE, &[reason]);
     }
 }
 

@@ -1,9 +1,10 @@
-//! Tests of `paxos backup` and `paxos restore`. Running a restored cluster is covered by the `paxos-server` tests.
+//! Tests of `paxos backup` and `paxos restore`. Most of the checks are in the transcripts that `follow` runs (see
+//! `transcript.rs`). The `paxos-server` tests cover running a restored cluster.
 
 use crate::{
     diagnostics::assert_reports,
     local::Local,
-    support::{ends_with, paxos},
+    support::{EXIT_FAILURE, ends_with, paxos},
 };
 
 #[test]
@@ -19,6 +20,6 @@ fn backups_are_taken_checked_and_restored() {
 
     cluster.stop_node("n2");
     let mut backup_without_quorum = paxos("backup none --cluster cluster --deadline 300ms");
-    ends_with(backup_without_quorum.current_dir(cluster.path()), 4, &["needs a leader with a quorum"]);
-    assert_reports(&mut backup_without_quorum, 4, &["`--node 1`"], &[]);
+    ends_with(backup_without_quorum.current_dir(cluster.path()), EXIT_FAILURE, &["needs a leader with a quorum"]);
+    assert_reports(&mut backup_without_quorum, EXIT_FAILURE, &["`--node 1`"], &[]);
 }

@@ -1,4 +1,4 @@
-//! Tests of how `paxos cluster` handles its directory, its ports and its stdin.
+//! Tests of how `paxos cluster`, the supervisor of a local cluster, handles its directory, its ports and its stdin.
 
 use std::fs;
 
@@ -12,7 +12,9 @@ use crate::{
 fn a_rejected_command_leaves_nothing_behind() {
     let temp_dir = tempfile::tempdir().unwrap();
     let port_blocker = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    follow_in(temp_dir.path(), "refused", &[("TAKEN", &port_blocker.local_addr().unwrap().port().to_string())]);
+    let taken_port = port_blocker.local_addr().unwrap().port().to_string();
+
+    follow_in(temp_dir.path(), "refused", &[("TAKEN", &taken_port)]);
 }
 
 /// Users start clusters at the mount point of a new volume, which on ext4 already contains `lost+found`. Linux also
@@ -29,14 +31,14 @@ fn a_cluster_starts_on_a_new_volume_with_any_name() {
     let volume = temp_dir.path().join(name);
     fs::create_dir_all(volume.join("lost+found")).unwrap();
 
-    let cluster = Guard::spawn(paxos("cluster --json --data").arg(&volume));
-    let event: serde_json::Value = serde_json::from_str(&cluster.line().expect("it starts")).unwrap();
+    let supervisor = Guard::spawn(paxos("cluster --json --data").arg(&volume));
+    let event: serde_json::Value = serde_json::from_str(&supervisor.line().expect("it starts")).unwrap();
     assert!(event["new"] == true && event["directory"].as_str().unwrap().ends_with("my caf\u{fffd}"), "{event}");
-    while !cluster.line().expect("the program continues").contains("ready") {}
+    while !supervisor.line().expect("the program continues").contains("ready") {}
 
-    drop(cluster);
-    let restarted_cluster = Guard::spawn(paxos("cluster --data").arg(&volume));
-    while !restarted_cluster.line().expect("the program continues").contains("kv status --cluster '") {}
+    drop(supervisor);
+    let restarted_supervisor = Guard::spawn(paxos("cluster --data").arg(&volume));
+    while !restarted_supervisor.line().expect("the program continues").contains("kv status --cluster '") {}
 }
 
 #[test]
@@ -44,32 +46,32 @@ fn a_cluster_can_stop_when_its_stdin_is_closed() {
     let temp_dir = tempfile::tempdir().unwrap();
     let (stdin, stdin_writer) = std::io::pipe().unwrap();
     let mut command = paxos("cluster --json --stop-with-stdin --data");
-    let mut cluster = Guard::spawn(command.arg(temp_dir.path().join("cluster")).stdin(stdin));
+    let mut supervisor = Guard::spawn(command.arg(temp_dir.path().join("cluster")).stdin(stdin));
     drop(command); // closes this process's copy of the pipe's read end
-    while !cluster.line().expect("the program continues").contains("ready") {}
+    while !supervisor.line().expect("the program continues").contains("ready") {}
 
     drop(stdin_writer); // as if the program that started the cluster had exited
-    assert_eq!(cluster.exit_code(), Some(0));
+    assert_eq!(supervisor.exit_code(), Some(0));
     assert_eq!(processes_of(temp_dir.path()), Vec::<String>::new());
 }
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: signals")]
 fn a_node_reports_that_its_port_is_in_use_and_starts_once_it_is_free() {
-    let mut local = Local::start();
-    let directory = local.directory();
-    local.stop();
+    let mut cluster = Local::start();
+    let directory = cluster.directory();
+    cluster.stop();
 
     let config = fs::read_to_string(directory.join("cluster.toml")).unwrap();
     let address = config.lines().find_map(|line| line.strip_prefix("2 = ")).unwrap().trim_matches('"');
     let port_blocker = std::net::TcpListener::bind(address).unwrap();
-    let cluster = Guard::spawn(paxos("cluster --data").arg(&directory));
+    let supervisor = Guard::spawn(paxos("cluster --data").arg(&directory));
 
     // Returns the next line that contains `text`, and how often n2 was reported dead up to that line.
     let read_until = |text: &str| {
         let mut death_count = 0;
         loop {
-            let line = cluster.line().expect("the program continues");
+            let line = supervisor.line().expect("the program continues");
             death_count += usize::from(line.starts_with("n2 has died"));
             if line.contains(text) {
                 return (line, death_count);

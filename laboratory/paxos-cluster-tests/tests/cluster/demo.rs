@@ -1,5 +1,5 @@
 //! Tests of `paxos demo`. It must show and check its run, and leave no processes or files behind, no matter how it
-//! exits.
+//! exits. `follow` runs the commands in a file of `tests/transcripts` and checks their output.
 
 use std::{
     fs,
@@ -8,7 +8,7 @@ use std::{
 };
 
 use crate::local::transcript::follow;
-use crate::support::{Guard, eventually, nothing_is_left, paxos, processes_of};
+use crate::support::{EXIT_FAILURE, Guard, eventually, nothing_is_left, paxos, processes_of};
 
 /// Builds a `paxos demo` command that keeps its temporary files in `temp_dir`. Unix reads `TMPDIR`, and Windows reads
 /// `TMP`.
@@ -43,6 +43,7 @@ fn a_killed_leader_waits_until_its_port_is_free() {
     let demo = Guard::spawn(&mut demo_command(temp_dir.path(), "--kills 20"));
 
     let mut addresses = std::collections::BTreeMap::new();
+
     // Bind the port of a killed node, so that it can't restart. If it has already restarted, try again with the next
     // node that is killed.
     let (victim, port_blocker) = loop {
@@ -77,6 +78,7 @@ fn an_interrupted_demo_leaves_nothing_behind() {
         let temp_dir = tempfile::tempdir().unwrap();
         let mut demo = start_and_wait_for(temp_dir.path(), arguments, expected_text);
         assert!(!cfg!(target_os = "linux") || !processes_of(temp_dir.path()).is_empty());
+
         demo.signal("INT");
         assert_eq!(demo.exit_code(), Some(130));
         nothing_is_left(temp_dir.path());
@@ -87,6 +89,7 @@ fn an_interrupted_demo_leaves_nothing_behind() {
         let temp_dir = tempfile::tempdir().unwrap();
         let mut demo = Guard::spawn(&mut demo_command(temp_dir.path(), arguments));
         eventually("it has a directory", || fs::read_dir(temp_dir.path()).unwrap().next().is_some());
+
         demo.signal("INT");
         assert_eq!(demo.exit_code(), Some(130), "{arguments:?}, interrupted at its start");
         nothing_is_left(temp_dir.path());
@@ -96,11 +99,11 @@ fn an_interrupted_demo_leaves_nothing_behind() {
 #[test]
 fn a_demo_whose_stdout_is_closed_leaves_nothing_behind() {
     let temp_dir = tempfile::tempdir().unwrap();
-    let mut demo = demo_command(temp_dir.path(), "basic --delay 20ms");
-    let mut child = demo.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+    let mut command = demo_command(temp_dir.path(), "basic --delay 20ms");
+    let mut demo = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
 
-    drop(child.stdout.take());
-    assert_eq!(child.wait().unwrap().code(), Some(4));
+    drop(demo.stdout.take());
+    assert_eq!(demo.wait().unwrap().code(), Some(EXIT_FAILURE));
     nothing_is_left(temp_dir.path());
 }
 

@@ -10,7 +10,9 @@ use paxos_testbed::{Relay, poll};
 
 use crate::{
     local::Local,
-    support::{Cluster, Guard, answered, new_cluster_flag, paxos, run},
+    support::{
+        Cluster, EXIT_FAILURE, EXIT_NEGATIVE, EXIT_UNKNOWN, EXIT_USAGE, Guard, answered, new_cluster_flag, paxos, run,
+    },
 };
 
 const WRITE_COMMANDS: [&str; 4] = ["kv put a b", "kv cas a b --absent", "kv append a b", "kv delete a"];
@@ -50,117 +52,97 @@ pub(crate) fn assert_reports(
 /// Starts the command that `output` recommends directly after the text `lead_in`.
 fn spawn_advised_command(work_dir: &Path, output: &str, lead_in: &str) -> Guard {
     let (_, rest) = output.split_once(&format!("{lead_in} `paxos ")).unwrap();
-    Guard::spawn(
-        paxos(&format!("{} --stop-with-stdin", rest.split('`').next().unwrap()))
-            .current_dir(work_dir)
-            .stdin(Stdio::piped()),
-    )
+    let arguments = rest.split('`').next().unwrap();
+
+    let mut command = paxos(&format!("{arguments} --stop-with-stdin"));
+    Guard::spawn(command.current_dir(work_dir).stdin(Stdio::piped()))
 }
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: signals")]
 fn every_command_says_how_to_start_a_stopped_cluster() {
-    let mut local = Local::start();
-    local.ok("put a b");
-    local.stop();
+    let mut cluster = Local::start();
+    cluster.ok("put a b");
+    cluster.stop();
 
-    let work_dir = local.path();
+    let work_dir = cluster.path();
     let cluster_command = |command: &str| short_deadline_command(work_dir, &format!("{command} --cluster cluster"));
     let assert_advice = |command: &str, code: i32, outcome: &str| {
         let required = [outcome, ALL_DOWN_MESSAGE, "start it with `paxos cluster --cluster cluster`"];
-        assert_reports(
-            &mut cluster_command(command),
-            code,
-            &required,
-            &["--stale", "--node", "PAXOS_", "try again", "may have"],
-        )
+        let forbidden = ["--stale", "--node", "PAXOS_", "try again", "may have"];
+        assert_reports(&mut cluster_command(command), code, &required, &forbidden)
     };
 
     for command in WRITE_COMMANDS.iter().chain(&READ_COMMANDS).chain(&["kv get a --stale", "kv range --stale"]) {
-        assert_advice(command, 4, NOT_EXECUTED_MESSAGE);
+        assert_advice(command, EXIT_FAILURE, NOT_EXECUTED_MESSAGE);
     }
-    assert_advice("kv put a b --json", 4, r#""outcome":"not done""#);
-    assert_advice("kv load --seconds 1 --clients 2", 1, " not executed, 0 with unknown outcome");
-    assert_advice("kv transfer 2", 4, "leadership was not transferred to n2");
-    assert_advice("members", 4, "cannot get the members");
+    assert_advice("kv put a b --json", EXIT_FAILURE, r#""outcome":"not done""#);
+    assert_advice("kv load --seconds 1 --clients 2", EXIT_NEGATIVE, " not executed, 0 with unknown outcome");
+    assert_advice("kv transfer 2", EXIT_FAILURE, "leadership was not transferred to n2");
+    assert_advice("members", EXIT_FAILURE, "cannot get the members");
     for command in ["members add 4", "members remove 1", "members move 1=127.0.0.1:1"] {
-        assert_advice(command, 4, "the membership was not changed");
+        assert_advice(command, EXIT_FAILURE, "the membership was not changed");
     }
-    assert_advice("backup saved", 4, "`--data cluster/n1`");
+    assert_advice("backup saved", EXIT_FAILURE, "`--data cluster/n1`");
 
     answered(paxos("backup saved --data cluster/n1").current_dir(work_dir));
-    assert_reports(
-        short_deadline_command(work_dir, "kv get a").env("PAXOS_DIR", "cluster"),
-        4,
-        &["selected by PAXOS_DIR"],
-        &["PAXOS_TO"],
-    );
 
-    let output = assert_reports(
-        &mut cluster_command("kv status"),
-        1,
-        &["No node reported its status", "start it with"],
-        &["try again"],
-    );
-    let _cluster = spawn_advised_command(work_dir, &output, "start it with");
-    assert_eq!(local.ok("get a"), "b");
+    let mut get = short_deadline_command(work_dir, "kv get a");
+    assert_reports(get.env("PAXOS_DIR", "cluster"), EXIT_FAILURE, &["selected by PAXOS_DIR"], &["PAXOS_TO"]);
+
+    let required = ["No node reported its status", "start it with"];
+    let output = assert_reports(&mut cluster_command("kv status"), EXIT_NEGATIVE, &required, &["try again"]);
+    let _supervisor = spawn_advised_command(work_dir, &output, "start it with");
+    assert_eq!(cluster.ok("get a"), "b");
 }
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: signals")]
 fn without_a_quorum_only_the_alternatives_that_work_are_recommended() {
     for protocol in ["multi", "cas"] {
-        let mut local = Local::start_with(&format!("--protocol {protocol}"));
-        local.ok("put a b");
+        let mut cluster = Local::start_with(&format!("--protocol {protocol}"));
+        cluster.ok("put a b");
         let has_log = protocol == "multi";
         if has_log {
-            local.wait_for_convergence();
+            cluster.wait_for_convergence();
         }
-        local.stop_node("n1");
-        local.stop_node("n2");
+        cluster.stop_node("n1");
+        cluster.stop_node("n2");
 
-        let work_dir = local.path();
+        let work_dir = cluster.path();
         let cluster_command = |command: &str| short_deadline_command(work_dir, &format!("{command} --cluster cluster"));
-        let assert_advice = |command: &str, code: i32, message: &str, forbidden: &str| {
+        let assert_advice = |command: &str, code: i32, required_text: &str, forbidden_text: &str| {
             let start_n2_advice = "start n2 with `paxos node --config cluster/cluster.toml --id 2`";
-            let required =
-                [message, "only n3 is available, which is not enough for a quorum", "start n1 with", start_n2_advice];
-            assert_reports(
-                &mut cluster_command(command),
-                code,
-                &required,
-                &[forbidden, "`paxos cluster", "longer --deadline"],
-            )
+            let quorum_message = "only n3 is available, which is not enough for a quorum";
+            let required = [required_text, quorum_message, "start n1 with", start_n2_advice];
+            let forbidden = [forbidden_text, "`paxos cluster", "longer --deadline"];
+            assert_reports(&mut cluster_command(command), code, &required, &forbidden)
         };
 
         let node_states = "the request was not executed: n1 and n2 are unreachable (connection refused); n3";
-        let output = assert_advice("kv put a c", 4, node_states, "--stale");
-        assert_advice("kv status", 1, "", "--stale");
-        assert_advice("kv load --seconds 1 --clients 2", 1, "n3 is running", "--stale");
+        let output = assert_advice("kv put a c", EXIT_FAILURE, node_states, "--stale");
+        assert_advice("kv status", EXIT_NEGATIVE, "", "--stale");
+        assert_advice("kv load --seconds 1 --clients 2", EXIT_NEGATIVE, "n3 is running", "--stale");
 
         if has_log {
             for read in READ_COMMANDS {
-                assert!(assert_advice(read, 4, node_states, "may have").contains("pass --stale"));
+                assert!(assert_advice(read, EXIT_FAILURE, node_states, "may have").contains("pass --stale"));
                 assert_reports(&mut cluster_command(&format!("{read} --stale")), 0, &["b\n"], &[]);
             }
-            assert_advice("kv transfer 3", 4, "leadership was not transferred to n3", "--stale");
-            assert_advice("members", 1, "There is no leader", "shows how to recover");
-            assert_advice("members remove 1", 4, "the membership was not changed", "--stale");
-            assert_advice("backup saved", 4, "`--node 3`", "--data");
+            assert_advice("kv transfer 3", EXIT_FAILURE, "leadership was not transferred to n3", "--stale");
+            assert_advice("members", EXIT_NEGATIVE, "There is no leader", "shows how to recover");
+            assert_advice("members remove 1", EXIT_FAILURE, "the membership was not changed", "--stale");
+            assert_advice("backup saved", EXIT_FAILURE, "`--node 3`", "--data");
             answered(paxos("backup saved --node 3 --cluster cluster").current_dir(work_dir));
         } else {
             // Without a log, even a stale read needs a quorum, and the membership can't change.
-            assert!(!assert_advice("kv get a", 4, node_states, "--stale").contains("paxos members"));
-            assert_reports(
-                &mut cluster_command("members remove 1"),
-                4,
-                &["works only with Multi-Paxos and Raft"],
-                &["start n1"],
-            );
+            assert!(!assert_advice("kv get a", EXIT_FAILURE, node_states, "--stale").contains("paxos members"));
+            let mut remove = cluster_command("members remove 1");
+            assert_reports(&mut remove, EXIT_FAILURE, &["works only with Multi-Paxos and Raft"], &["start n1"]);
         }
 
         let _node = spawn_advised_command(work_dir, &output, "start n2 with");
-        assert_eq!(local.ok("get a"), "b", "the write was not executed");
+        assert_eq!(cluster.ok("get a"), "b", "the write was not executed");
     }
 }
 
@@ -182,19 +164,23 @@ fn a_write_whose_response_is_lost_has_an_unknown_outcome() {
         let mut key = 0;
         let stderr = poll(|| {
             key += 1;
-            let (code, _, stderr) =
-                run(&mut paxos(&format!("kv append {key} {suffix} --deadline 900ms --to {}", relay.address())));
+            let mut append = paxos(&format!("kv append {key} {suffix} --deadline 900ms --to {}", relay.address()));
+            let (code, _, stderr) = run(&mut append);
             let (get_code, ..) = run(&mut cluster.kv_command(&format!("get {key}")));
             let is_executed = get_code == 0;
 
-            // An executed write must be reported as having an unknown outcome (3), never as not executed (4).
-            assert!(!(is_executed && code == 4), "{stderr}");
-            if is_executed && code == 3 { Ok(stderr) } else { Err(format!("the response is lost: {code}: {stderr}")) }
+            // An executed write must be reported as having an unknown outcome, never as not executed.
+            assert!(!(is_executed && code == EXIT_FAILURE), "{stderr}");
+            if is_executed && code == EXIT_UNKNOWN {
+                Ok(stderr)
+            } else {
+                Err(format!("the response is lost: {code}: {stderr}"))
+            }
         });
 
-        for message in
-            ["outcome is unknown: n1 may have received the request", "may have been executed", "read the key first"]
-        {
+        let required =
+            ["outcome is unknown: n1 may have received the request", "may have been executed", "read the key first"];
+        for message in required {
             assert!(stderr.contains(message), "{stderr}");
         }
         assert!(!stderr.contains("not executed") && !stderr.contains("try again"), "{stderr}");
@@ -212,30 +198,25 @@ fn an_unfinished_membership_change_is_safe_to_retry() {
         unused_addresses[0], cluster.addresses[0]
     ));
     let required = ["n2 has not caught up", "the membership may have changed", "safe to run this command again"];
-    assert_reports(&mut add, 3, &required, &["not changed", "not executed"]);
+    assert_reports(&mut add, EXIT_UNKNOWN, &required, &["not changed", "not executed"]);
 }
 
 #[test]
 fn advice_mentions_a_cluster_directory_only_where_it_applies() {
     let temp_dir = tempfile::tempdir().unwrap();
     let get = |options: &str| short_deadline_command(temp_dir.path(), &format!("kv get a {options}"));
-    assert_reports(&mut get(""), 2, &["no cluster specified", "run `paxos cluster` in this directory"], &["PAXOS_"]);
-    assert_reports(
-        get("").env("PAXOS_KEY", "key"),
-        2,
-        &["because PAXOS_KEY is set"],
-        &["PAXOS_CLUSTER", "paxos cluster"],
-    );
+
+    let required = ["no cluster specified", "run `paxos cluster` in this directory"];
+    assert_reports(&mut get(""), EXIT_USAGE, &required, &["PAXOS_"]);
+
+    let forbidden = ["PAXOS_CLUSTER", "paxos cluster"];
+    assert_reports(get("").env("PAXOS_KEY", "key"), EXIT_USAGE, &["because PAXOS_KEY is set"], &forbidden);
 
     let addresses = Cluster::with_protocol("multi").addresses;
     let mut required: Vec<_> = addresses.iter().map(String::as_str).collect();
     required.extend(["the request was not sent", "check that the nodes are running"]);
-    assert_reports(
-        &mut get(&format!("--to {}", addresses.join(","))),
-        4,
-        &required,
-        &["PAXOS_", "paxos cluster", "--stale"],
-    );
+    let mut get_by_address = get(&format!("--to {}", addresses.join(",")));
+    assert_reports(&mut get_by_address, EXIT_FAILURE, &required, &["PAXOS_", "paxos cluster", "--stale"]);
 }
 
 #[test]
@@ -247,17 +228,13 @@ fn the_single_decree_client_distinguishes_a_stopped_node_from_a_lost_quorum() {
     for (command, outcome) in [("learn", "unknown whether a value"), ("propose blue", "may still be chosen")] {
         let command_for =
             |node: usize| paxos(&format!("{command} --deadline 500ms --to {}", cluster.addresses[node - 1]));
-        assert_reports(
-            &mut command_for(2),
-            4,
-            &["the request was not sent", "`paxos node basic --help`"],
-            &["paxos kv", "unknown"],
-        );
-        assert_reports(
-            &mut command_for(1),
-            3,
-            &["n1 did not respond", outcome, "quorum"],
-            &["paxos kv", "not sent", "not executed"],
-        );
+
+        // n2 is stopped.
+        let required = ["the request was not sent", "`paxos node basic --help`"];
+        assert_reports(&mut command_for(2), EXIT_FAILURE, &required, &["paxos kv", "unknown"]);
+
+        // n1 is running, but has no quorum.
+        let required = ["n1 did not respond", outcome, "quorum"];
+        assert_reports(&mut command_for(1), EXIT_UNKNOWN, &required, &["paxos kv", "not sent", "not executed"]);
     }
 }

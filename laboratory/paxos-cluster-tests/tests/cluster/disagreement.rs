@@ -9,7 +9,10 @@ use serde_json::Value;
 use crate::{
     local::Local,
     old_copies::{copy_data, kv_ok, restore_data, start_store},
-    support::{Cluster, Guard, answered, ends_with, eventually, last_message, paxos, run, succeeds},
+    support::{
+        Cluster, EXIT_FAILURE, EXIT_NEGATIVE, Guard, answered, ends_with, eventually, last_message, paxos, run,
+        succeeds,
+    },
 };
 
 #[test]
@@ -26,6 +29,7 @@ fn the_only_node_with_the_correct_log_keeps_it_and_explains_how_to_save_it() {
         kv_ok(&cluster, &format!("put count {number}"));
     }
     eventually("n3 has all writes", || stale_range(&cluster, 3).contains("count\t7"));
+
     let last_good_term = highest_term(&cluster);
     cluster.process(3).signal("TERM");
     assert_eq!(cluster.process(3).exit_code(), Some(0));
@@ -44,6 +48,7 @@ fn the_only_node_with_the_correct_log_keeps_it_and_explains_how_to_save_it() {
         }
         (1..=2).all(|node| cluster.start(node)) && highest_term(&cluster) > last_good_term + 1
     });
+
     let advice = start_and_expect_advice(&mut cluster, 3);
     assert!(advice.contains("Agreement: "), "{advice}");
 
@@ -71,6 +76,7 @@ fn the_advice_also_works_for_multi_paxos_and_basic_paxos() {
         }
         fs::write(cluster.data_dir(3).join("disagreement"), DISAGREEMENT_MESSAGE).unwrap();
         let advice = start_and_expect_advice(&mut cluster, 3);
+
         if protocol == "multi" {
             assert!(save_as_advised(&advice).contains("colour\tblue"));
             continue;
@@ -95,27 +101,30 @@ fn a_single_decree_node_stays_down_too() {
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: signals")]
 fn the_supervisor_leaves_the_node_down_and_the_status_repeats_the_advice() {
-    let mut local = Local::start();
-    fs::write(local.directory().join("n3/disagreement"), DISAGREEMENT_MESSAGE).unwrap();
-    local.signal_node("n3", "KILL");
+    let mut cluster = Local::start();
+    fs::write(cluster.directory().join("n3/disagreement"), DISAGREEMENT_MESSAGE).unwrap();
+    cluster.signal_node("n3", "KILL");
 
-    let event = local.wait_for_event("n3 stays down", |_, event| event["event"] == "stays away");
+    let event = cluster.wait_for_event("n3 stays down", |_, event| event["event"] == "stays away");
     assert!(event["why"].as_str().unwrap().contains(ONLY_COPY_WARNING), "{event}");
-    let (code, status, _) = local.run_kv("status");
-    assert!(code == 1 && status.contains(ONLY_COPY_WARNING) && !status.contains("members replace"), "{status}");
+    let (code, status, _) = cluster.run_kv("status");
+    assert!(
+        code == EXIT_NEGATIVE && status.contains(ONLY_COPY_WARNING) && !status.contains("members replace"),
+        "{status}"
+    );
 
     // The node still prints its advice after it has been removed from the cluster.
-    answered(paxos("members remove 3 --cluster").arg(local.directory()));
-    let config_path = local.directory().join("cluster.toml");
-    eventually("the removal is stored", || LocalCluster::open(&local.directory()).unwrap().removed().len() == 1);
-    ends_with(paxos("node --id 3 --config").arg(config_path), 4, &[ONLY_COPY_WARNING]);
-    local.stop();
+    answered(paxos("members remove 3 --cluster").arg(cluster.directory()));
+    let config_path = cluster.directory().join("cluster.toml");
+    eventually("the removal is stored", || LocalCluster::open(&cluster.directory()).unwrap().removed().len() == 1);
+    ends_with(paxos("node --id 3 --config").arg(config_path), EXIT_FAILURE, &[ONLY_COPY_WARNING]);
+    cluster.stop();
 }
 
 /// Starts a node, asserts that it exits with the advice to save its data, and returns its error message.
 fn start_and_expect_advice(cluster: &mut Cluster, node: usize) -> String {
     cluster.spawn(node, |command| command);
-    assert_eq!(cluster.process(node).exit_code(), Some(4));
+    assert_eq!(cluster.process(node).exit_code(), Some(EXIT_FAILURE));
 
     let log = cluster.log(node);
     let error = last_message(&log, |line| line.starts_with("error"));
@@ -148,8 +157,9 @@ fn highest_term(cluster: &Cluster) -> u64 {
     let status: Value = serde_json::from_str(&stdout).unwrap();
 
     // A ballot such as `b7.2` stands for term 7.
+    let parse_term = |ballot: &str| ballot[1..].split('.').next().unwrap().parse().unwrap();
     let ballots = status["nodes"].as_array().unwrap().iter().filter_map(|node| node["ballot"].as_str());
-    ballots.map(|ballot| ballot[1..].split('.').next().unwrap().parse().unwrap()).max().unwrap_or(0)
+    ballots.map(parse_term).max().unwrap_or(0)
 }
 
 /// The contents of the `disagreement` files that the tests create.

@@ -1,4 +1,5 @@
-//! Tests of a node whose disk fails or is lost.
+//! Tests of a node whose disk fails or is lost, and of the permissions of its files. `follow_in` runs the commands in a
+//! file of `tests/transcripts` and checks their output.
 
 use std::{fs, path::Path};
 
@@ -45,12 +46,14 @@ fn only_the_owner_can_read_a_nodes_files() {
     let is_exposed = |_: &Path| true;
 
     let temp_dir = tempfile::tempdir().unwrap();
+    let data_dir = temp_dir.path().join("n1");
     let record_path = temp_dir.path().join("n1/run");
+
     for _ in 0..2 {
         run_until_logged("leads", temp_dir.path(), &format!("{FOUNDER_OPTIONS} --record {}", record_path.display()));
-        assert!(!is_exposed(&temp_dir.path().join("n1")));
-        let files: Vec<_> =
-            fs::read_dir(temp_dir.path().join("n1")).unwrap().map(|file| file.unwrap().path()).collect();
+
+        assert!(!is_exposed(&data_dir));
+        let files: Vec<_> = fs::read_dir(&data_dir).unwrap().map(|file| file.unwrap().path()).collect();
         assert!(files.len() > 4 && !files.iter().any(|file| is_exposed(file)), "{files:?}");
     }
 }

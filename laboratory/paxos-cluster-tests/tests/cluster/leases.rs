@@ -34,8 +34,8 @@ fn assert_no_stale_reads(protocol: &'static str) {
     let follower_addresses = followers.iter().map(|node| &*cluster.addresses[node - 1]).collect::<Vec<_>>().join(",");
     answered(&mut paxos(&format!("kv put colour new --deadline 20s --to {follower_addresses}")));
 
-    let (code, stdout, _) =
-        run(&mut paxos(&format!("kv get colour --deadline 300ms --to {}", old_addresses[leader - 1])));
+    let mut get_from_old_leader = paxos(&format!("kv get colour --deadline 300ms --to {}", old_addresses[leader - 1]));
+    let (code, stdout, _) = run(&mut get_from_old_leader);
     assert!(code != 0 && stdout.is_empty(), "{protocol}: the old leader answers {stdout:?}");
 }
 

@@ -35,9 +35,9 @@ impl Local {
 
     /// Like [`start`](Self::start), but passes additional `options` to `paxos cluster`.
     pub(crate) fn start_with(options: &str) -> Self {
-        let mut local = Self::not_started();
-        local.start_supervisor(&format!("{options} --port {}", reserve_addresses(3)[0].port()));
-        local
+        let mut cluster = Self::not_started();
+        cluster.start_supervisor(&format!("{options} --port {}", reserve_addresses(3)[0].port()));
+        cluster
     }
 
     /// Prepares a cluster whose directory doesn't exist yet, so that the test can create it.
@@ -60,7 +60,7 @@ impl Local {
         self.supervisor = Some(Guard::spawn(command.stderr(error_log)));
 
         self.pids.clear();
-        self.wait_for_event("three nodes are ready", |local, _| local.pids.len() == 3);
+        self.wait_for_event("three nodes are ready", |cluster, _| cluster.pids.len() == 3);
     }
 
     /// The cluster's directory, which holds `cluster.toml` and the nodes' data and logs.
@@ -102,15 +102,15 @@ impl Local {
         }
     }
 
-    /// Runs the transcript `name`. Its commands find this cluster in the directory `cluster`, and the nodes' recorded
-    /// runs in `runs`.
+    /// Runs the transcript `name`, a file of commands and their expected results. The commands find this cluster in the
+    /// directory `cluster`, and the nodes' recorded runs in `runs`.
     pub(crate) fn follow(&self, name: &str, variables: &[(&str, &str)]) {
         transcript::follow_in(self.path(), name, variables);
     }
 
-    /// Sends the signal `name` to a node, and removes the node from `pids`.
-    pub(crate) fn signal_node(&mut self, node: &str, name: &str) {
-        signal(self.pids.remove(node).unwrap(), name);
+    /// Sends a signal such as `TERM` to a node, and removes the node from `pids`.
+    pub(crate) fn signal_node(&mut self, node: &str, signal_name: &str) {
+        signal(self.pids.remove(node).unwrap(), signal_name);
     }
 
     /// Stops a node gracefully, so that the supervisor doesn't restart it.
@@ -124,17 +124,19 @@ impl Local {
         for node in ["n1", "n2", "n3"] {
             self.signal_node(node, "KILL");
         }
-        self.wait_for_event("all are back", |local, _| local.pids.len() == 3);
+        self.wait_for_event("all are back", |cluster, _| cluster.pids.len() == 3);
     }
 
     /// Returns the options that identify the cluster by node addresses instead of by its directory. They list
     /// `extra_address`, if any, followed by the addresses of the nodes whose names satisfy `is_included`.
     pub(crate) fn address_options(&self, is_included: impl Fn(&str) -> bool, extra_address: Option<&str>) -> String {
         let status = self.status();
-        let nodes = status["nodes"].as_array().unwrap().iter();
-        let included_nodes = nodes.filter(|node| is_included(node["node"].as_str().unwrap()));
-        let addresses: Vec<_> =
-            extra_address.into_iter().chain(included_nodes.map(|node| node["address"].as_str().unwrap())).collect();
+        let mut addresses = Vec::from_iter(extra_address);
+        for node in status["nodes"].as_array().unwrap() {
+            if is_included(node["node"].as_str().unwrap()) {
+                addresses.push(node["address"].as_str().unwrap());
+            }
+        }
 
         let key = self.directory().join("key");
         format!("--to {} --name {} --key {}", addresses.join(","), status["cluster"].as_str().unwrap(), key.display())
@@ -146,6 +148,7 @@ impl Local {
         let (subcommand, rest) = arguments.split_once(' ').unwrap_or((arguments, ""));
         let mut command = paxos(&format!("kv {subcommand} --cluster"));
         command.arg(self.directory());
+
         if !matches!(subcommand, "status" | "load") && !arguments.contains("--deadline") {
             command.args(["--deadline", "20s"]);
         }
@@ -190,6 +193,7 @@ impl Local {
         eventually("all nodes have the same state", || {
             let status = self.status();
             let nodes = status["nodes"].as_array().unwrap();
+
             let agree_on =
                 |field: &str| nodes.iter().all(|node| !node[field].is_null() && node[field] == nodes[0][field]);
             nodes.len() == 3 && agree_on("digest") && agree_on("applied") && agree_on("keys")

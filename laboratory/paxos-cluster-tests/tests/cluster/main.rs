@@ -35,7 +35,9 @@ mod tls;
 use std::process::Command;
 
 use serde_json::json;
-use support::{Cluster, ends_with, eventually, paxos, run_with_retries, succeeds};
+use support::{
+    Cluster, EXIT_FAILURE, EXIT_UNKNOWN, EXIT_USAGE, ends_with, eventually, paxos, run_with_retries, succeeds,
+};
 
 /// The program under test.
 const PROGRAM: &str = env!("CARGO_BIN_EXE_paxos-with-tls");
@@ -63,15 +65,20 @@ fn without_a_majority_the_outcome_is_unknown() {
     let mut cluster = Cluster::start_single_decree();
     cluster.kill(2);
     cluster.kill(3);
-    let [running, killed] = [0, 1].map(|index| &cluster.addresses[index]);
+    let [running_address, killed_address] = [0, 1].map(|index| &cluster.addresses[index]);
 
-    let (code, stdout, stderr) = run_with_retries(&mut paxos(&format!("propose --to {running} --timeout 2s blue")));
-    assert_eq!((code, stdout.as_str()), (3, ""), "{stderr}");
+    let (code, stdout, stderr) =
+        run_with_retries(&mut paxos(&format!("propose --to {running_address} --timeout 2s blue")));
+    assert_eq!((code, stdout.as_str()), (EXIT_UNKNOWN, ""), "{stderr}");
     assert!(stderr.contains("n1 did not respond within") && stderr.contains("outcome is unknown"), "{stderr}");
 
-    ends_with(&mut paxos(&format!("propose --to {killed} --timeout 20s blue")), 4, &["the request was not sent to"]);
-    let wrong_cluster_command = format!("propose --to {running} --timeout 20s --cluster elsewhere blue");
-    ends_with(&mut paxos(&wrong_cluster_command), 4, &["cluster \"elsewhere\""]);
+    ends_with(
+        &mut paxos(&format!("propose --to {killed_address} --timeout 20s blue")),
+        EXIT_FAILURE,
+        &["the request was not sent to"],
+    );
+    let wrong_cluster_command = format!("propose --to {running_address} --timeout 20s --cluster elsewhere blue");
+    ends_with(&mut paxos(&wrong_cluster_command), EXIT_FAILURE, &["cluster \"elsewhere\""]);
 }
 
 #[test]
@@ -93,7 +100,7 @@ fn the_chosen_value_members_and_quorums_survive_a_restart() {
     let assert_rejected = |arguments: &str, stored: &str, requested: &str| {
         let mismatch_message = format!("created with {stored}, but this node was started with {requested}\n");
         let mut node = paxos(&format!("node basic --id 1 {arguments} --data"));
-        ends_with(node.arg(cluster.data_dir(1)), 4, &[&mismatch_message, "never change"]);
+        ends_with(node.arg(cluster.data_dir(1)), EXIT_FAILURE, &[&mismatch_message, "never change"]);
     };
     assert_rejected(&format!("--peers 1={address1}"), "the members n1, n2 and n3", "n1");
     assert_rejected(&format!("--peers 1={address1},2={address2}"), "the members n1, n2 and n3", "n1 and n2");
@@ -129,13 +136,14 @@ fn a_node_reports_that_its_port_is_in_use() {
     cluster.addresses.swap(0, 1);
     assert!(!cluster.start(2));
 
-    assert_eq!(cluster.process(2).exit_code(), Some(4));
+    assert_eq!(cluster.process(2).exit_code(), Some(EXIT_FAILURE));
     assert!(cluster.log(2).contains(&format!("cannot listen on {}", cluster.addresses[1])), "{}", cluster.log(2));
 }
 
 #[test]
 fn invalid_arguments_exit_with_2_and_give_a_reason() {
-    let assert_invalid = |command: &mut Command, reason: &str| assert_eq!(ends_with(command, 2, &[reason]), "");
+    let assert_invalid =
+        |command: &mut Command, reason: &str| assert_eq!(ends_with(command, EXIT_USAGE, &[reason]), "");
     let node_arguments = "node basic --id 1 --data x --peers 1=127.0.0.1:1,2=127.0.0.1:2";
 
     for (arguments, reason) in [

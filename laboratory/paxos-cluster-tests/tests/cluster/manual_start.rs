@@ -4,7 +4,7 @@
 
 use std::{fs, process::Command};
 
-use crate::support::{Cluster, answered, eventually, new_cluster_flag, paxos, run};
+use crate::support::{Cluster, EXIT_FAILURE, EXIT_UNKNOWN, answered, eventually, new_cluster_flag, paxos, run};
 
 /// Starts the first `node_count` nodes as a new store, and writes a key.
 fn start_new_store(cluster: &mut Cluster, node_count: usize) {
@@ -18,7 +18,7 @@ fn start_new_store(cluster: &mut Cluster, node_count: usize) {
 fn wait_until_peers_have_met(cluster: &Cluster) {
     let known_nodes = |node| fs::read_to_string(cluster.data_dir(node).join("known-nodes")).unwrap();
     // The file has a header line, a line for the node itself, and a line for each of its two peers.
-    eventually("all have met", || (1..=3).all(|node| known_nodes(node).lines().count() == 2 + 2));
+    eventually("all have met", || (1..=3).all(|node| known_nodes(node).lines().count() == 4));
 }
 
 /// Runs a `paxos kv` command that must succeed, and returns its trimmed stdout.
@@ -48,8 +48,7 @@ fn peers_detect_a_lost_disk_despite_the_new_cluster_flag() {
 
     let addresses = cluster.addresses.join(",");
     let (code, _, stderr) = run(&mut paxos(&format!("kv put shape round --deadline 500ms --to {addresses}")));
-    // The write's outcome is unknown (3), or it wasn't executed (4).
-    assert!([3, 4].contains(&code), "{stderr}");
+    assert!([EXIT_UNKNOWN, EXIT_FAILURE].contains(&code), "{stderr}");
     eventually("the status says what to do", || {
         let (_, stdout, _) = run(&mut paxos(&format!("kv status --to {addresses}")));
         stdout.contains("n3 has lost its data. It won't vote until all other nodes have replied. Start n2.")
@@ -89,14 +88,13 @@ fn a_raft_node_that_has_lost_its_data_does_not_start() {
     cluster.kill(3);
 
     let no_flag: fn(Command) -> Command = |command| command;
-    for (customise, reason) in
-        [(new_cluster_flag as _, "it must stay down permanently"), (no_flag, "n3 found no data in")]
-    {
+    let cases = [(new_cluster_flag as _, "it must stay down permanently"), (no_flag, "n3 found no data in")];
+    for (customise, reason) in cases {
         fs::remove_dir_all(cluster.data_dir(3)).unwrap();
         // The second attempt must fail too, even though the first one may have created a new log.
         for _ in 0..2 {
             cluster.spawn(3, customise);
-            assert_eq!(cluster.process(3).exit_code(), Some(4));
+            assert_eq!(cluster.process(3).exit_code(), Some(EXIT_FAILURE));
             assert!(cluster.log(3).contains(reason), "{}", cluster.log(3));
         }
     }
@@ -136,13 +134,13 @@ fn a_single_decree_node_exits_if_it_has_lost_its_data() {
     cluster.kill(3);
     fs::remove_dir_all(cluster.data_dir(3)).unwrap();
     cluster.start(3);
-    assert_eq!(cluster.process(3).exit_code(), Some(4));
+    assert_eq!(cluster.process(3).exit_code(), Some(EXIT_FAILURE));
     let reason = "so n3 has lost its data\nnote: the node must stay down permanently, because it could vote again";
     assert!(cluster.log(3).contains(reason), "{}", cluster.log(3));
 
     cluster.kill(2);
     fs::remove_file(cluster.data_dir(2).join("wal")).unwrap();
     cluster.start(2);
-    assert_eq!(cluster.process(2).exit_code(), Some(4));
+    assert_eq!(cluster.process(2).exit_code(), Some(EXIT_FAILURE));
     assert!(cluster.log(2).contains("n2 has lost its log"), "{}", cluster.log(2));
 }

@@ -16,7 +16,8 @@ use crate::{
     diagnostics::assert_reports,
     local::Local,
     support::{
-        Cluster, Guard, answered, ends_with, eventually, extra_options, new_cluster_flag, paxos, run_with_retries,
+        Cluster, EXIT_FAILURE, EXIT_NEGATIVE, EXIT_USAGE, Guard, answered, ends_with, eventually, extra_options,
+        new_cluster_flag, paxos, run_with_retries,
     },
 };
 
@@ -50,12 +51,14 @@ fn all_founders_can_be_replaced_while_a_client_writes() {
     let should_stop = AtomicBool::new(false);
     eventually("the first write", || idle_client.put("colour", "blue").is_ok());
 
-    let acknowledged = thread::scope(|scope| {
+    let acknowledged_keys = thread::scope(|scope| {
         // Write the keys 0, 1, 2 and so on in the background, and collect the ones that were acknowledged.
-        let write = |number: &u32| writing_client.put(number.to_string().as_str(), "kept").is_ok();
+        let try_write = |number: &u32| writing_client.put(number.to_string().as_str(), "kept").is_ok();
         let should_continue = |_: &u32| !should_stop.load(Relaxed);
+
         let _stop_guard = StopOnDrop { flag: &should_stop };
-        let writer_thread = scope.spawn(move || (0..).take_while(should_continue).filter(write).collect::<Vec<_>>());
+        let writer_thread =
+            scope.spawn(move || (0..).take_while(should_continue).filter(try_write).collect::<Vec<_>>());
 
         // Grow from three voters to five.
         assert_eq!(change_members(&mut members_command("add 4"))["tolerates"], 1);
@@ -77,8 +80,16 @@ fn all_founders_can_be_replaced_while_a_client_writes() {
         writer_thread.join().unwrap()
     });
 
-    ends_with(&mut members_command("add 2 --deadline 20s"), 1, &["n2 was removed, and IDs are never reused"]);
-    ends_with(&mut members_command("replace 4 5 --deadline 20s"), 2, &["n5 cannot replace n4", "members remove 4"]);
+    ends_with(
+        &mut members_command("add 2 --deadline 20s"),
+        EXIT_NEGATIVE,
+        &["n2 was removed, and IDs are never reused"],
+    );
+    ends_with(
+        &mut members_command("replace 4 5 --deadline 20s"),
+        EXIT_USAGE,
+        &["n5 cannot replace n4", "members remove 4"],
+    );
 
     cluster.stop();
     fs::write(directory.join("cluster.toml"), original_config).unwrap(); // it lists only removed nodes
@@ -88,15 +99,19 @@ fn all_founders_can_be_replaced_while_a_client_writes() {
     let range_output = cluster.ok("range");
     let stored_keys: Vec<u32> =
         range_output.lines().filter_map(|line| line.split_whitespace().next()?.parse().ok()).collect();
-    assert!(!acknowledged.is_empty() && acknowledged.iter().all(|number| stored_keys.contains(number)));
+    assert!(!acknowledged_keys.is_empty() && acknowledged_keys.iter().all(|number| stored_keys.contains(number)));
 
     cluster.stop_node("n4");
-    ends_with(&mut members_command("remove 5 --deadline 20s --wait 1s"), 1, &["would have no quorum", "n4"]);
+    ends_with(
+        &mut members_command("remove 5 --deadline 20s --wait 1s"),
+        EXIT_NEGATIVE,
+        &["would have no quorum", "n4"],
+    );
 
     cluster.stop_node("n5");
     let mut remove_without_quorum = members_command("remove 5 --deadline 500ms");
-    ends_with(&mut remove_without_quorum, 4, &["the membership was not changed"]);
-    assert_reports(&mut remove_without_quorum, 4, &["not enough for a quorum", "shows how to recover"], &[]);
+    ends_with(&mut remove_without_quorum, EXIT_FAILURE, &["the membership was not changed"]);
+    assert_reports(&mut remove_without_quorum, EXIT_FAILURE, &["not enough for a quorum", "shows how to recover"], &[]);
 }
 
 /// A new node that is started with the command printed by `paxos members`.
@@ -114,15 +129,18 @@ impl JoiningNode {
     fn join(cluster: &Cluster, members_arguments: &str) -> Self {
         let address = reserve_address().to_string();
         let target = &cluster.addresses[0];
-        let mut members =
+        let mut members_process =
             Guard::spawn(&mut paxos(&format!("members {members_arguments}={address} --deadline 20s --to {target}")));
 
-        let parse_arguments = |line: String| Some(line.split_once("paxos node")?.1.replace(['\'', '"'], ""));
-        let arguments = std::iter::from_fn(|| members.line()).find_map(parse_arguments).unwrap();
+        let parse_arguments = |line: String| {
+            let (_, arguments) = line.split_once("paxos node")?;
+            Some(arguments.replace(['\'', '"'], ""))
+        };
+        let arguments = std::iter::from_fn(|| members_process.line()).find_map(parse_arguments).unwrap();
 
         let mut node = Self { address, arguments, temp_dir: tempfile::tempdir().unwrap(), process: None };
         node.start();
-        assert_eq!(members.exit_code(), Some(0));
+        assert_eq!(members_process.exit_code(), Some(0));
         node
     }
 
@@ -168,14 +186,15 @@ fn new_nodes_replace_a_dead_one_install_snapshots_and_detect_a_lost_disk() {
         for _ in 0..50 {
             eventually("a large write", || client.put("large", vec![7; 200_000]).is_ok());
         }
+
         let n5 = JoiningNode::join(&cluster, "add --learner 5");
         n5.wait_for_log("has installed a snapshot");
 
-        let mut add = paxos(&format!("members add 6=0.0.0.0:7 --deadline 20s --to {}", n5.address));
-        ends_with(&mut add, 1, &["invalid address"]);
+        let mut add_invalid_address = paxos(&format!("members add 6=0.0.0.0:7 --deadline 20s --to {}", n5.address));
+        ends_with(&mut add_invalid_address, EXIT_NEGATIVE, &["invalid address"]);
         let n4_alias = n4.address.replace("127.0.0.1", "localhost");
-        let mut add = paxos(&format!("members add 6={n4_alias} --deadline 20s --to {}", n5.address));
-        ends_with(&mut add, 1, &["n4 is already a member"]);
+        let mut add_existing_address = paxos(&format!("members add 6={n4_alias} --deadline 20s --to {}", n5.address));
+        ends_with(&mut add_existing_address, EXIT_NEGATIVE, &["n4 is already a member"]);
 
         // n1 restarts with its original `--peers`, and n4 is the only other voter that is running.
         for node in [1, 2] {
@@ -195,5 +214,5 @@ fn new_nodes_replace_a_dead_one_install_snapshots_and_detect_a_lost_disk() {
 fn a_leaderless_store_rejects_membership_changes_and_explains_why() {
     let cluster = Local::start_with("--protocol cas");
     let mut add = paxos("members add 4 --deadline 20s --cluster");
-    ends_with(add.arg(cluster.directory()), 1, &["membership changes require a leader-based log"]);
+    ends_with(add.arg(cluster.directory()), EXIT_NEGATIVE, &["membership changes require a leader-based log"]);
 }

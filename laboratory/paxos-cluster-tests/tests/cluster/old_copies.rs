@@ -9,7 +9,7 @@ use std::{
 
 use crate::{
     local::Local,
-    support::{Cluster, Guard, answered, eventually, last_message, new_cluster_flag, paxos},
+    support::{Cluster, EXIT_FAILURE, Guard, answered, eventually, last_message, new_cluster_flag, paxos},
 };
 
 #[test]
@@ -46,8 +46,8 @@ fn a_node_with_an_old_copy_stops_and_stays_down() {
     }
 }
 
-/// The copy is missing n1's latest command. With EPaxos, n1 would reuse that command's number for the write of the
-/// client that is waiting.
+/// The copy is missing n1's latest command. With EPaxos, n1 would reuse that command's number for the next write, so it
+/// must exit instead.
 #[test]
 fn restoring_a_copy_that_is_one_write_behind_loses_no_later_write() {
     for protocol in ["multi", "raft", "basic", "fast", "cas", "epaxos"] {
@@ -67,6 +67,7 @@ fn restoring_a_copy_that_is_one_write_behind_loses_no_later_write() {
         restore_data(&old_copy, &cluster.data_dir(1));
         assert!(cluster.start(1));
 
+        // This client is already waiting at n1 when n1's peers start.
         let mut put = paxos(&format!("kv put colour green --deadline 2s --to {}", cluster.addresses.join(",")));
         let mut client = Guard::spawn(put.stderr(Stdio::null()));
         assert!(cluster.start(2) && cluster.start(3));
@@ -76,7 +77,7 @@ fn restoring_a_copy_that_is_one_write_behind_loses_no_later_write() {
 
         assert_eq!(kv_ok(&cluster, "get colour"), "green", "{protocol}");
         if protocol == "epaxos" {
-            assert_eq!(cluster.process(1).exit_code(), Some(4));
+            assert_eq!(cluster.process(1).exit_code(), Some(EXIT_FAILURE));
             assert!(cluster.log(1).contains("its command number"), "{}", cluster.log(1));
         }
     }
@@ -131,32 +132,32 @@ fn a_single_decree_node_with_an_old_copy_stops_too() {
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: signals")]
 fn the_supervisor_leaves_the_node_down_until_its_old_copy_is_deleted() {
-    let mut local = Local::start();
-    local.ok("put colour blue");
-    local.stop();
-    let data_dir = local.directory().join("n3");
+    let mut cluster = Local::start();
+    cluster.ok("put colour blue");
+    cluster.stop();
+    let data_dir = cluster.directory().join("n3");
     let old_copy = copy_data(&data_dir, "old");
 
-    local.start_again();
-    local.stop_node("n2"); // the next write now needs n3's vote
-    local.ok("put colour red");
+    cluster.start_again();
+    cluster.stop_node("n2"); // the next write now needs n3's vote
+    cluster.ok("put colour red");
 
     // The running node keeps using the files that it has open. It only sees the copy once the supervisor restarts it.
     restore_data(&old_copy, &data_dir);
-    local.signal_node("n3", "KILL");
-    let event = local.wait_for_event("n3 stays down", |_, event| event["event"] == "stays away");
+    cluster.signal_node("n3", "KILL");
+    let event = cluster.wait_for_event("n3 stays down", |_, event| event["event"] == "stays away");
     assert!(event["why"].as_str().unwrap().contains("n3 has an old copy of its data"), "{event}");
-    let (_, status, _) = local.run_kv("status");
+    let (_, status, _) = cluster.run_kv("status");
     assert!(status.contains("n3 has an old copy of its data"));
 
-    local.stop();
+    cluster.stop();
     fs::remove_dir_all(&data_dir).unwrap();
-    local.start_again();
+    cluster.start_again();
     eventually("n3 has recovered", || {
-        fs::read_to_string(local.directory().join("n3.log")).is_ok_and(|log| log.contains("it votes again"))
+        fs::read_to_string(cluster.directory().join("n3.log")).is_ok_and(|log| log.contains("it votes again"))
     });
-    assert_eq!(local.ok("get colour"), "red");
-    local.stop();
+    assert_eq!(cluster.ok("get colour"), "red");
+    cluster.stop();
 }
 
 /// Starts a new store, waits until all its nodes know each other, and writes one key.
@@ -166,7 +167,7 @@ pub(crate) fn start_store(protocol: &'static str) -> Cluster {
 
     // The file has a header line, a line for the node itself, and a line for each of its two peers.
     let known_nodes = |node| fs::read_to_string(cluster.data_dir(node).join("known-nodes")).unwrap();
-    eventually("all have met", || (1..=3).all(|node| known_nodes(node).lines().count() == 2 + 2));
+    eventually("all have met", || (1..=3).all(|node| known_nodes(node).lines().count() == 4));
 
     kv_ok(&cluster, "put colour blue");
     cluster
@@ -182,7 +183,7 @@ pub(crate) fn kv_ok(cluster: &Cluster, arguments: &str) -> String {
 fn assert_old_copy_is_rejected(cluster: &mut Cluster, node: usize, expected_texts: &[&str]) {
     cluster.spawn(node, |command| command);
     eventually(&format!("the old copy stops with {:?}", cluster.protocol), || !cluster.process(node).is_running());
-    assert_eq!(cluster.process(node).exit_code(), Some(4));
+    assert_eq!(cluster.process(node).exit_code(), Some(EXIT_FAILURE));
 
     let log = cluster.log(node);
     let error = last_message(&log, |_| true).unwrap();

@@ -1,4 +1,5 @@
-//! Tests of clients and commands that encounter a different cluster with the same name.
+//! Tests of clients and commands that encounter a different cluster with the same name, or that can't print their
+//! output. A list such as `1=7 3` puts n1 on machine 7 and n3 on machine 3 (see [`Machines`]).
 
 use std::{fs, time::Duration};
 
@@ -12,7 +13,7 @@ use tokio::{runtime::Builder, time::timeout};
 
 use crate::{
     addresses::Machines,
-    support::{answered, ends_with, eventually, paxos, run, run_with_retries},
+    support::{EXIT_FAILURE, EXIT_UNKNOWN, answered, ends_with, eventually, paxos, run, run_with_retries},
 };
 
 /// Returns a client configuration for machines 1 to 3.
@@ -94,7 +95,7 @@ fn a_membership_change_fails_when_its_cluster_is_replaced() {
 
 #[test]
 fn two_clients_with_the_same_session_number_get_their_own_responses() {
-    let mut machines = Machines::empty("multi");
+    let mut machines = Machines::without_nodes("multi");
     machines.start("1", "1", "--new-cluster");
     machines.run_ok("kv put first 1", 1);
     machines.copy_data(1, 2);
@@ -154,7 +155,7 @@ fn all_commands_pick_the_same_cluster_however_its_nodes_are_specified() {
         let backup_output = answered(&mut command_for(&format!("backup {number}.backup")));
         assert!(backup_output.contains(&format!("Keys: {}.", 2 + number)), "{target}: {backup_output}");
         let (code, ..) = run(&mut command_for("backup none --node 1"));
-        assert_eq!(code, 4, "{target}");
+        assert_eq!(code, EXIT_FAILURE, "{target}");
 
         for subcommand in ["kv status", "members"] {
             eventually(subcommand, || {
@@ -178,12 +179,13 @@ fn all_commands_pick_the_same_cluster_however_its_nodes_are_specified() {
 
 #[test]
 fn nodes_restored_from_different_backups_report_it_and_lose_no_writes() {
-    let mut machines = Machines::empty("multi");
+    let mut machines = Machines::without_nodes("multi");
     machines.start("1=9", "1=9", "--new-cluster");
-    let checksums = ["early", "late"].map(|name| {
+    let backup_descriptions = ["early", "late"].map(|name| {
         machines.run_ok(&format!("kv put {name} 1"), 9);
         let backup_output = answered(&mut machines.command(&format!("backup {}", machines.path(name).display()), 9));
-        format!("the backup {}", &backup_output.split("Checksum: ").nth(1).unwrap()[..16])
+        let description = &backup_output.split("Checksum: ").nth(1).unwrap()[..16];
+        format!("the backup {description}")
     });
 
     let peers = format!("1={},2={},3={}", machines.address(1), machines.address(2), machines.address(3));
@@ -200,7 +202,7 @@ fn nodes_restored_from_different_backups_report_it_and_lose_no_writes() {
     machines.start("1 2 3", "1 2 3", "--name second");
     machines.run_ok("kv put paid yes --name second", 1);
 
-    let names_both_backups = |text: String| checksums.iter().all(|checksum| text.contains(checksum));
+    let names_both_backups = |text: String| backup_descriptions.iter().all(|description| text.contains(description));
     eventually("the log names both", || names_both_backups(fs::read_to_string(machines.path("3.log")).unwrap()));
     eventually("members names both", || {
         let (_, stdout, _) = run(&mut machines.command("members --name second", 1));
@@ -212,12 +214,9 @@ fn nodes_restored_from_different_backups_report_it_and_lose_no_writes() {
     fs::rename(machines.path(3), machines.path("away")).unwrap();
     restore(&machines, 3, "early");
     machines.start("3", "1 2 3", "--name second");
-    let mut transfer = paxos(&format!(
-        "kv transfer 3 --name second --to {},{},{}",
-        machines.address(1),
-        machines.address(2),
-        machines.address(3)
-    ));
+
+    let addresses = [1, 2, 3].map(|machine| machines.address(machine).to_string()).join(",");
+    let mut transfer = paxos(&format!("kv transfer 3 --name second --to {addresses}"));
     let mut transfer_succeeds = || {
         let (code, ..) = run(&mut transfer);
         code == 0
@@ -249,8 +248,8 @@ fn nodes_restored_from_different_backups_report_it_and_lose_no_writes() {
     });
 }
 
-/// Writing to `/dev/full` always fails. The put has been executed by then, so it must exit with 3 (unknown outcome)
-/// instead of 4 (not executed).
+/// Writing to `/dev/full` always fails. The put has been executed by then, so its exit code must indicate an unknown
+/// outcome, not that nothing was executed.
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs /dev/full")]
 fn a_failure_to_print_is_not_blamed_on_the_cluster() {
@@ -258,12 +257,9 @@ fn a_failure_to_print_is_not_blamed_on_the_cluster() {
     let mut put = machines.command("kv put unprinted 1", 1);
     eventually("the put", || {
         let (code, ..) = run(put.stdout(fs::File::create("/dev/full").unwrap()));
-        code == 3
+        code == EXIT_UNKNOWN
     });
 
-    ends_with(
-        machines.command("kv get first", 1).stdout(fs::File::create("/dev/full").unwrap()),
-        4,
-        &["standard output"],
-    );
+    let mut get = machines.command("kv get first", 1);
+    ends_with(get.stdout(fs::File::create("/dev/full").unwrap()), EXIT_FAILURE, &["standard output"]);
 }

@@ -11,7 +11,9 @@ use paxos_kv::client::{Config, NodeId, blocking::Client};
 use paxos_testbed::{Relay, WAIT_LIMIT};
 use serde_json::{Value, json};
 
-use crate::support::{Cluster, answered, ends_with, eventually, extra_options, paxos, run};
+use crate::support::{
+    Cluster, EXIT_FAILURE, EXIT_NEGATIVE, answered, ends_with, eventually, extra_options, paxos, run,
+};
 
 #[test]
 fn a_raft_node_cannot_vote_while_it_fetches_a_few_large_slots() {
@@ -40,10 +42,8 @@ fn a_leaderless_node_is_not_ready_before_the_first_progress_report() {
     // These nodes report their progress once per election timeout. Until the first report, n2 can't know what it is
     // missing.
     let mut cluster = Cluster::with_protocol("basic");
-    assert!(
-        (1..=2)
-            .all(|node| cluster.start_with(node, extra_options(&format!("{FOUNDER_OPTIONS} --election 500s..600s"))))
-    );
+    let options = format!("{FOUNDER_OPTIONS} --election 500s..600s");
+    assert!((1..=2).all(|node| cluster.start_with(node, extra_options(&options))));
 
     eventually("n2 has a quorum", || !http_get(&cluster, 2, "ready").contains("no quorum"));
     let response = http_get(&cluster, 2, "ready");
@@ -59,6 +59,7 @@ fn start_with_lagging_n3(protocol: &'static str, options: &str) -> (Cluster, Rel
     let link = Relay::to(direct_address.parse().unwrap());
     cluster.addresses[2] = link.address().to_string();
     assert!((1..=2).all(|node| cluster.start_with(node, extra_options(FOUNDER_OPTIONS))));
+
     cluster.addresses[2] = direct_address;
     assert!(cluster.start_with(3, extra_options(FOUNDER_OPTIONS)));
     eventually("n3 is ready", || http_get(&cluster, 3, "ready").starts_with("HTTP/1.1 200"));
@@ -70,7 +71,8 @@ fn start_with_lagging_n3(protocol: &'static str, options: &str) -> (Cluster, Rel
         eventually("a large write", || client.put("large", vec![7; 60_000]).is_ok());
     }
 
-    link.throttle(100_000);
+    let bytes_per_second = 100_000;
+    link.throttle(bytes_per_second);
     assert!(cluster.start_with(3, extra_options(options)));
     (cluster, link)
 }
@@ -83,13 +85,17 @@ fn assert_cannot_vote_while_catching_up(protocol: &'static str) {
 
     eventually("n3 knows the leader", || http_get(&cluster, 3, "metrics").contains("\npaxos_has_leader 1"));
     assert!(http_get(&cluster, 3, "ready").starts_with("HTTP/1.1 503"));
-    ends_with(&mut command("members remove 2 --wait 1s --deadline 20s"), 1, &["would have no quorum", "n3"]);
+    ends_with(
+        &mut command("members remove 2 --wait 1s --deadline 20s"),
+        EXIT_NEGATIVE,
+        &["would have no quorum", "n3"],
+    );
 
     // Either message is possible: if the machine stalls, the command may send its request to the leader before finding
     // out that n3 is behind.
     let messages = ["leadership was not transferred to n3", "n3 has not become the leader"];
     let (code, _, stderr) = run(&mut command("kv transfer 3 --deadline 3s"));
-    assert!(code == 4 && messages.iter().any(|message| stderr.contains(message)), "{code}: {stderr}");
+    assert!(code == EXIT_FAILURE && messages.iter().any(|message| stderr.contains(message)), "{code}: {stderr}");
 
     eventually("n3 counts as a failure", || {
         let members = json_output(&format!("members --to {addresses}"));
@@ -113,6 +119,7 @@ fn a_lone_survivor_serves_its_keys_and_members_with_a_staleness_warning() {
         let to_option = format!("--to {}", cluster.addresses[0]);
         answered(&mut cluster.kv_command("put colour blue"));
         answered(&mut paxos(&format!("members remove 3 --deadline 20s {to_option}")));
+
         eventually("n1 knows that n3 may stop", || {
             json_output(&format!("members {to_option}"))["nodes"][0]["behind"] == 0
         });
@@ -122,23 +129,20 @@ fn a_lone_survivor_serves_its_keys_and_members_with_a_staleness_warning() {
 
         cluster.kill(2);
         eventually("n1 has no leader", || http_get(&cluster, 1, "ready").contains("no leader is known"));
-        ends_with(
-            &mut paxos(&format!("kv get colour --stale {to_option}")),
-            0,
-            &["n1 doesn't know of a leader", " s old"],
-        );
+        let mut stale_get = paxos(&format!("kv get colour --stale {to_option}"));
+        ends_with(&mut stale_get, 0, &["n1 doesn't know of a leader", " s old"]);
 
         cluster.kill(1);
         assert!(cluster.start(1));
-        let range = || paxos(&format!("kv range --stale {to_option}"));
-        assert_eq!(ends_with(&mut range(), 0, &["arbitrarily old", "last written"]), "colour\tblue\n");
+        let stale_range = || paxos(&format!("kv range --stale {to_option}"));
+        assert_eq!(ends_with(&mut stale_range(), 0, &["arbitrarily old", "last written"]), "colour\tblue\n");
 
         // With a damaged `chosen` file, the node can't tell which of its entries are chosen.
         if protocol == "raft" {
             cluster.kill(1);
             fs::write(cluster.data_dir(1).join("chosen"), [1; 24]).unwrap();
             assert!(cluster.start(1));
-            assert_eq!(ends_with(&mut range(), 0, &["doesn't know whether they are chosen", "--node 1"]), "");
+            assert_eq!(ends_with(&mut stale_range(), 0, &["doesn't know whether they are chosen", "--node 1"]), "");
         }
 
         let members = json_output(&format!("members {to_option}"));

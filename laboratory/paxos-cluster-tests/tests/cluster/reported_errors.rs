@@ -17,9 +17,11 @@ fn an_unreadable_marker_file_still_prevents_startup() {
     cluster.kill(1);
 
     let marker_path = cluster.data_dir(1).join("second-cluster");
+    // The marker isn't valid UTF-8.
     fs::write(&marker_path, b"\xff").unwrap();
     assert!(!cluster.start(1) && cluster.log(1).contains("may have started a second cluster"), "{}", cluster.log(1));
 
+    // The marker is a directory.
     fs::remove_file(&marker_path).unwrap();
     fs::create_dir(&marker_path).unwrap();
     assert!(!cluster.start(1) && cluster.log(1).contains("prevents the node from starting"), "{}", cluster.log(1));
@@ -33,17 +35,17 @@ fn a_node_rejected_by_its_peers_does_not_advise_starting_them() {
 
     let reports_both_rejections = |line: &str| line.matches("is running but rejects this one").count() == 2;
     eventually("n1 names the cause", || cluster.log(1).lines().any(reports_both_rejections));
-    assert!(
-        !cluster.log(1).lines().any(|line| reports_both_rejections(line) && line.contains("Start the other nodes"))
-    );
+
+    let advises_starting_peers = |line: &str| reports_both_rejections(line) && line.contains("Start the other nodes");
+    assert!(!cluster.log(1).lines().any(advises_starting_peers));
 }
 
 #[test]
 fn stopping_a_cluster_reports_the_nodes_that_failed() {
-    let local = Local::not_started();
+    let fixture = Local::not_started();
     let protocol = paxos_server::Protocol::Multi;
-    let cluster = LocalCluster::create(&local.directory(), protocol, protocol.quorums(), 1, None).unwrap();
-    fs::write(local.directory().join("n1/wal"), "this is not the log of a node").unwrap();
+    let cluster = LocalCluster::create(&fixture.directory(), protocol, protocol.quorums(), 1, None).unwrap();
+    fs::write(fixture.directory().join("n1/wal"), "this is not the log of a node").unwrap();
 
     let mut supervisor = Supervisor::new(cluster, Events::new()).unwrap();
     supervisor.program = crate::PROGRAM.into();

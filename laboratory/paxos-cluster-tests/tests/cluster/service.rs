@@ -7,7 +7,9 @@ use std::{
     thread,
 };
 
-use crate::support::{Cluster, Guard, after, answered, ends_with, eventually, new_cluster_flag, paxos, succeeds};
+use crate::support::{
+    Cluster, EXIT_FAILURE, EXIT_USAGE, Guard, after, answered, ends_with, eventually, new_cluster_flag, paxos, succeeds,
+};
 
 /// Prepares a single-node store without starting it.
 fn single_node_cluster() -> Cluster {
@@ -27,16 +29,16 @@ fn a_node_exits_with_4_if_its_options_may_work_later() {
     }
 
     for (options, code, message) in [
-        ("--metrics no..host:1", 4, "cannot resolve the host name in --metrics"),
-        ("--listen no..host:1", 4, "cannot resolve the host name in --listen"),
-        ("--config named.toml", 4, "cannot resolve the host name in --metrics"),
-        ("--config missing", 2, "cannot read missing"),
-        ("--key late", 4, "cannot read the key file late"),
-        ("--key empty", 4, "cannot read the key file empty"),
-        ("--metrics 9001", 2, "expected HOST:PORT"),
-        ("--listen 127..1:1", 2, "invalid IP address"),
-        ("--config words", 2, "not a valid configuration file"),
-        ("--key words", 2, "invalid key"),
+        ("--metrics no..host:1", EXIT_FAILURE, "cannot resolve the host name in --metrics"),
+        ("--listen no..host:1", EXIT_FAILURE, "cannot resolve the host name in --listen"),
+        ("--config named.toml", EXIT_FAILURE, "cannot resolve the host name in --metrics"),
+        ("--config missing", EXIT_USAGE, "cannot read missing"),
+        ("--key late", EXIT_FAILURE, "cannot read the key file late"),
+        ("--key empty", EXIT_FAILURE, "cannot read the key file empty"),
+        ("--metrics 9001", EXIT_USAGE, "expected HOST:PORT"),
+        ("--listen 127..1:1", EXIT_USAGE, "invalid IP address"),
+        ("--config words", EXIT_USAGE, "not a valid configuration file"),
+        ("--key words", EXIT_USAGE, "invalid key"),
     ] {
         let mut node = paxos(&format!("node --id 1 --peers 1=127.0.0.1:0 --data n1 --new-cluster {options}"));
         ends_with(node.current_dir(&temp_dir), code, &[message]);
@@ -48,6 +50,7 @@ fn a_node_exits_with_4_if_its_options_may_work_later() {
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: setsid")]
 fn a_node_without_a_terminal_ignores_sighup() {
     let mut cluster = single_node_cluster();
+    // `after` runs the node from a shell. `setsid` detaches it from any terminal.
     assert!(cluster.start_with(1, |node| after("exec setsid \"$0\" \"$@\"", &new_cluster_flag(node))));
 
     cluster.process(1).signal("HUP");
@@ -62,13 +65,13 @@ fn a_node_without_a_terminal_ignores_sighup() {
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: script")]
 fn a_node_in_a_terminal_stops_on_sighup_unless_started_with_nohup() {
-    for (disposition, stop_signal) in [("--default-signal=HUP", "HUP"), ("--ignore-signal=HUP", "TERM")] {
+    for (sighup_option, stop_signal) in [("--default-signal=HUP", "HUP"), ("--ignore-signal=HUP", "TERM")] {
         let cluster = single_node_cluster();
         let temp_dir = tempfile::tempdir().unwrap();
 
         // `script` runs the node in a pseudo-terminal. The shell prints its process ID, which the node then takes over.
         let shell_command = format!(
-            "echo $$; exec env {disposition} \"$PROGRAM\" node --id 1 --peers 1={} --data n1 --new-cluster 2>log",
+            "echo $$; exec env {sighup_option} \"$PROGRAM\" node --id 1 --peers 1={} --data n1 --new-cluster 2>log",
             cluster.addresses[0]
         );
         let mut script = Command::new("script");
@@ -79,6 +82,7 @@ fn a_node_in_a_terminal_stops_on_sighup_unless_started_with_nohup() {
         let process_id = terminal.line().unwrap().trim().parse().unwrap();
         assert!(terminal.line().unwrap().contains("is ready"));
 
+        // The node ignores SIGHUP, as under `nohup`, so it keeps serving requests.
         if stop_signal == "TERM" {
             paxos_testbed::signal(process_id, "HUP");
             for _ in 0..10 {

@@ -18,7 +18,8 @@ fn start_single_node(customise: impl FnOnce(Command) -> Command) -> Cluster {
 /// Starts a single-node store that compacts its log after only 1 MiB. The node is started from a shell that first runs
 /// `prelude`.
 fn start_single_node_after(prelude: &str) -> Cluster {
-    start_single_node(|node| crate::support::after(prelude, &extra_options("--checkpoint-past 1")(node)))
+    let with_early_checkpoints = extra_options("--checkpoint-past 1");
+    start_single_node(|node| crate::support::after(prelude, &with_early_checkpoints(node)))
 }
 
 /// Runs a `paxos kv` command and asserts that it succeeds.
@@ -105,13 +106,13 @@ fn the_log_size_is_reported_right_after_a_restart() {
 #[test]
 fn a_range_lists_all_keys_and_escapes_special_bytes() {
     let cluster = start_single_node(|command| command);
-    let kv = |subcommand: &str| cluster.kv_command(subcommand);
+    let kv_command = |subcommand: &str| cluster.kv_command(subcommand);
     let value_file = cluster.data_dir(1).with_extension("value");
     let put = |key: &str, value: &[u8]| {
         fs::write(&value_file, value).unwrap();
         // Retry, because the outcome may be unknown on a slow disk.
         eventually(key, || {
-            let (code, ..) = run(kv("put").args([key, "-"]).stdin(fs::File::open(&value_file).unwrap()));
+            let (code, ..) = run(kv_command("put").args([key, "-"]).stdin(fs::File::open(&value_file).unwrap()));
             code == 0
         });
     };
@@ -121,27 +122,30 @@ fn a_range_lists_all_keys_and_escapes_special_bytes() {
     for key in ["a", "b", "c", "d"] {
         put(key, large_value.as_bytes());
     }
-    let range = |arguments: &str| succeeds(kv("range").args(arguments.split_whitespace())).replace(&large_value, "v");
+
+    let range =
+        |arguments: &str| succeeds(kv_command("range").args(arguments.split_whitespace())).replace(&large_value, "v");
     assert_eq!(range(""), "a\tv\nb\tv\nc\tv\nd\tv\n");
     assert_eq!(range("b --limit 2"), "b\tv\nc\tv\n");
     assert_eq!(range("--limit 0") + &range("x"), "");
-    assert_eq!(json_of(kv("range").arg("--json")).as_array().unwrap().len(), 4);
+    assert_eq!(json_of(kv_command("range").arg("--json")).as_array().unwrap().len(), 4);
 
     // Special bytes are escaped, so that each line contains exactly one tab.
     put("x\ttab", b"two\nlines");
     put("x\\", b"caf\xe9");
     assert_eq!(range("x"), "x\\ttab\ttwo\\nlines\nx\\\\\tcaf\\xe9\n");
+
     let non_utf8_entry = json!({ "key": "x\\", "value": "caf\u{fffd}", "value_hex": "636166e9" });
-    assert_eq!(json_of(kv("get").args(["x\\", "--json"])), non_utf8_entry);
+    assert_eq!(json_of(kv_command("get").args(["x\\", "--json"])), non_utf8_entry);
     assert_eq!(
-        json_of(kv("range").args(["x", "--json"])),
+        json_of(kv_command("range").args(["x", "--json"])),
         json!([{ "key": "x\ttab", "value": "two\nlines" }, non_utf8_entry])
     );
 
     // Without `--limit`, the number of keys isn't limited.
     let key_count = || node_status(&cluster)["keys"].clone();
     eventually("there are many keys", || {
-        run(kv("load").args("--clients 500 --keys 9999 --value-size 9 --puts --seconds 1".split(' ')));
+        run(kv_command("load").args("--clients 500 --keys 9999 --value-size 9 --puts --seconds 1".split(' ')));
         key_count().as_u64() > Some(200)
     });
     assert_eq!(range("").lines().count() as u64, key_count());

@@ -1,5 +1,5 @@
 //! Tests `docs/scripts/sweep.slurm`, the book's script for splitting a sweep (a simulation of many seeds) across a
-//! Slurm cluster.
+//! Slurm cluster. The commands and their expected output are in `tests/transcripts/slurm.txt`.
 
 use crate::local::transcript::follow;
 

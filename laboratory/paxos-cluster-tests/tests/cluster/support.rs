@@ -1,8 +1,5 @@
-//! Shared test support: functions that run the `paxos` program and check its output, and a [`Cluster`] whose nodes a
-//! test starts one by one.
-//!
-//! The program exits with 0 on success, 1 if a check failed or the answer is "no", 2 for invalid arguments, 3 if the
-//! outcome is unknown, and 4 if the command itself failed.
+//! Shared test support: the `paxos` program's exit codes, functions that run it and check its output, and a [`Cluster`]
+//! whose nodes a test starts one by one.
 
 use std::{
     fs::File,
@@ -16,6 +13,15 @@ pub(crate) use paxos_testbed::{Guard, eventually, run};
 use serde_json::Value;
 use tempfile::TempDir;
 
+/// The exit code when a check has failed or the answer is "no".
+pub(crate) const EXIT_NEGATIVE: i32 = 1;
+/// The exit code for invalid arguments.
+pub(crate) const EXIT_USAGE: i32 = 2;
+/// The exit code when a request may or may not have been executed.
+pub(crate) const EXIT_UNKNOWN: i32 = 3;
+/// The exit code when the command itself has failed.
+pub(crate) const EXIT_FAILURE: i32 = 4;
+
 /// Builds a command that runs the program under test with the space-separated `arguments`.
 pub(crate) fn paxos(arguments: &str) -> Command {
     let mut command = Command::new(crate::PROGRAM);
@@ -26,7 +32,7 @@ pub(crate) fn paxos(arguments: &str) -> Command {
     command
 }
 
-/// Runs a client command like [`run`], but retries it for up to [`WAIT_LIMIT`] while it exits with 4.
+/// Runs a client command like [`run`], but retries it for up to [`WAIT_LIMIT`] while it exits with [`EXIT_FAILURE`].
 ///
 /// That exit code means that nothing was executed, which can happen if the machine stalls and the client fails to reach
 /// the leader.
@@ -34,7 +40,7 @@ pub(crate) fn run_with_retries(command: &mut Command) -> (i32, String, String) {
     let deadline = Deadline::after(WAIT_LIMIT);
     loop {
         let (code, stdout, stderr) = run(command);
-        if code != 4 || deadline.has_passed() {
+        if code != EXIT_FAILURE || deadline.has_passed() {
             return (code, stdout, stderr);
         }
         deadline.pause();
@@ -65,8 +71,8 @@ pub(crate) fn json_of(command: &mut Command) -> Value {
 /// Runs a command, asserts that it exits with `expected_code` and that its stderr contains all of `expected_messages`,
 /// and returns its stdout.
 pub(crate) fn ends_with(command: &mut Command, expected_code: i32, expected_messages: &[&str]) -> String {
-    // Only a leader can reject a request with exit code 1, so retry until the command reaches the leader.
-    let (code, stdout, stderr) = if expected_code == 1 { run_with_retries(command) } else { run(command) };
+    // Only a leader can reject a request with `EXIT_NEGATIVE`, so retry until the command reaches the leader.
+    let (code, stdout, stderr) = if expected_code == EXIT_NEGATIVE { run_with_retries(command) } else { run(command) };
 
     assert_eq!(code, expected_code, "{command:?}: {stdout}{stderr}");
     for message in expected_messages {
@@ -159,10 +165,10 @@ impl Cluster {
     pub(crate) fn start_with(&mut self, node: usize, customise: impl FnOnce(Command) -> Command) -> bool {
         self.spawn(node, customise);
 
-        let line = self.process(node).line().unwrap_or_else(|| self.process(node).wait().to_string());
-        let is_ready = line.starts_with(&format!("n{node} is ready at "));
+        let first_line = self.process(node).line().unwrap_or_else(|| self.process(node).wait().to_string());
+        let is_ready = first_line.starts_with(&format!("n{node} is ready at "));
         if !is_ready {
-            eprintln!("n{node} with the protocol {:?} is not ready: {line}\n{}", self.protocol, self.log(node));
+            eprintln!("n{node} with the protocol {:?} is not ready: {first_line}\n{}", self.protocol, self.log(node));
         }
         is_ready
     }

@@ -1,4 +1,5 @@
-//! Tests of nodes and clients that use TLS certificates.
+//! Tests of nodes and clients that use TLS certificates. `certs.with_cert(name, options)` returns a function that adds
+//! the certificate `name` and the `options` to a command.
 
 mod authority;
 mod renewal;
@@ -15,7 +16,9 @@ use authority::{Authority, CA_EXTENSIONS, CLIENT_EXTENSIONS, LOCALHOST_EXTENSION
 
 use paxos_testbed::{WAIT_LIMIT, needs};
 
-use crate::support::{Cluster, Guard, answered, ends_with, eventually, paxos, run, run_with_retries};
+use crate::support::{
+    Cluster, EXIT_FAILURE, EXIT_USAGE, Guard, answered, ends_with, eventually, paxos, run, run_with_retries,
+};
 
 /// Starts a node, killing it first if it is running, and asserts that it becomes ready.
 fn restart_node(cluster: &mut Cluster, node: usize, customise: impl Fn(Command) -> Command) {
@@ -81,15 +84,20 @@ fn a_running_cluster_can_enable_tls_with_rolling_restarts() {
         }
 
         assert_eq!(run_ok(certs.with_cert("client", key_option)(cluster.kv_command("get colour"))), "blue\n");
-        ends_with(&mut certs.with_cert("", key_option)(cluster.kv_command("get colour")), 4, &["accepts only TLS"]);
+        ends_with(
+            &mut certs.with_cert("", key_option)(cluster.kv_command("get colour")),
+            EXIT_FAILURE,
+            &["accepts only TLS"],
+        );
 
         // A node that restarts without certificates can no longer connect.
         restart_node(&mut cluster, 3, certs.with_cert("", key_option));
         wait_for_log(&cluster, 3, "accepts only TLS");
         wait_for_log(&cluster, 3, "this node was started without certificates");
         wait_for_log(&cluster, 1, "the node does not use TLS");
-        let mut members =
-            certs.with_cert("client", key_option)(paxos(&format!("members --to {}", cluster.addresses.join(","))));
+
+        let as_client = certs.with_cert("client", key_option);
+        let mut members = as_client(paxos(&format!("members --to {}", cluster.addresses.join(","))));
         eventually("the cause", || {
             let (_, stdout, _) = run(&mut members);
             stdout.contains("n3 responds, but the handshake fails: TLS: ")
@@ -104,22 +112,17 @@ fn a_running_cluster_can_enable_tls_with_rolling_restarts() {
 fn a_bad_certificate_in_the_first_round_keeps_the_quorum_and_needs_no_restart() {
     let certs = Authority::new();
     certs.issue("second", "ca", LOCALHOST_EXTENSIONS, VALID_YEARS);
+
     let mut cluster = Cluster::with_protocol("multi");
     let metrics_address = cluster.addresses.pop().unwrap();
-    restart_node(
-        &mut cluster,
-        1,
-        certs.with_cert("node", &format!("--new-cluster --allow-plaintext --metrics {metrics_address}")),
-    );
+    let n1_options = format!("--new-cluster --allow-plaintext --metrics {metrics_address}");
+    restart_node(&mut cluster, 1, certs.with_cert("node", &n1_options));
     restart_node(&mut cluster, 2, certs.with_cert("second", "--new-cluster --allow-plaintext"));
 
     let expect_metric = |line: &str| wait_for_metric(&metrics_address, line);
     run_ok(cluster.kv_command("put colour blue"));
-    wait_for_log(
-        &cluster,
-        1,
-        "not valid for the name 127.0.0.1: its subjectAltName lists only DNS:localhost. It needs IP:127.0.0.1",
-    );
+    let cause = "not valid for the name 127.0.0.1: its subjectAltName lists only DNS:localhost. It needs IP:127.0.0.1";
+    wait_for_log(&cluster, 1, cause);
     expect_metric("paxos_peer_encrypted{peer=\"n2\"} 0");
     assert!(!cluster.log(1).contains("all connections use TLS"));
 
@@ -138,11 +141,8 @@ fn both_sides_report_what_is_wrong_with_a_certificate() {
     certs.write("secret", &"7".repeat(64));
     let mut cluster = start_single_node(certs.with_cert("node", "--new-cluster --key secret"));
 
-    ends_with(
-        &mut certs.with_cert("client", "")(cluster.kv_command("put a b")),
-        4,
-        &["the caller has no cluster key", "pass --key"],
-    );
+    let mut put_without_key = certs.with_cert("client", "")(cluster.kv_command("put a b"));
+    ends_with(&mut put_without_key, EXIT_FAILURE, &["the caller has no cluster key", "pass --key"]);
 
     let config = format!("cluster = \"paxos\"\nkey = \"secret\"\n[peers]\n1 = \"{}\"", cluster.addresses[0]);
     certs.write("cluster.toml", &config);
@@ -167,11 +167,13 @@ fn both_sides_report_what_is_wrong_with_a_certificate() {
             // Restart the node, because a running node would keep using its valid certificate.
             restart_node(&mut cluster, 1, certs.with_cert("node", "--key secret"));
         }
+
         for mut command in put_commands(&cluster) {
             let mut client = Guard::spawn(command.arg("--json").stderr(Stdio::null()));
             let line = client.line().unwrap();
-            assert!(line.contains(cause) && client.exit_code() == Some(4), "{cause}: {line}");
+            assert!(line.contains(cause) && client.exit_code() == Some(EXIT_FAILURE), "{cause}: {line}");
         }
+
         let subject = if name == "node" { "node.pem, which" } else { "the caller's certificate" };
         wait_for_log(&cluster, 1, &format!("{subject} {cause}"));
     }
@@ -218,11 +220,8 @@ fn a_client_certificate_cannot_be_used_to_connect_as_a_peer() {
         }
         run_ok(certs.with_cert(client_cert, "")(cluster.kv_command("put colour blue")));
 
-        restart_node(
-            &mut cluster,
-            3,
-            certs.with_cert(client_cert, &format!("--new-cluster --peer-trusted-ca-file {trusted_ca}.pem")),
-        );
+        let n3_options = format!("--new-cluster --peer-trusted-ca-file {trusted_ca}.pem");
+        restart_node(&mut cluster, 3, certs.with_cert(client_cert, &n3_options));
         for node in 1..=3 {
             wait_for_log(&cluster, node, cause);
         }
@@ -263,7 +262,7 @@ fn a_rejected_peer_cannot_act_as_a_client_unless_the_client_ca_signed_it() {
 
     for (client_options, setting_prefix) in [("--trusted-ca-file clients.pem", "peer-"), ("", "")] {
         let cluster = start_single_node(certs.with_cert("", &format!("{peer_options} {client_options} --key secret")));
-        let put = |cert_name: &str, allowed_name: &str| {
+        let put_command = |cert_name: &str, allowed_name: &str| {
             let config = format!(
                 "cluster = 'paxos'\nkey = 'secret'\n{setting_prefix}cert-file = '{cert_name}.pem'\n\
                  {setting_prefix}key-file = '{cert_name}.key'\n\
@@ -274,9 +273,9 @@ fn a_rejected_peer_cannot_act_as_a_client_unless_the_client_ca_signed_it() {
             certs.with_cert("", "")(paxos("kv put a b --cluster . --deadline 20s"))
         };
 
-        run_ok(put("node", "node"));
-        ends_with(&mut put("other", "node"), 4, &["the caller's certificate has the common name"]);
-        ends_with(&mut put("node", "other"), 4, &["the node's certificate has the common name"]);
+        run_ok(put_command("node", "node"));
+        ends_with(&mut put_command("other", "node"), EXIT_FAILURE, &["the caller's certificate has the common name"]);
+        ends_with(&mut put_command("node", "other"), EXIT_FAILURE, &["the node's certificate has the common name"]);
     }
 }
 
@@ -289,11 +288,8 @@ fn a_node_warns_before_its_certificate_expires() {
     let year = 1970 + u32::try_from(UNIX_EPOCH.elapsed().unwrap().as_secs() / 31_556_952).unwrap();
     certs.issue("node", "ca", NODE_EXTENSIONS, [1971, year + 2]);
 
-    wait_for_log(
-        &start_single_node(certs.with_cert("node", "--new-cluster")),
-        1,
-        &format!("node.pem expires at {}-01-01", year + 2),
-    );
+    let cluster = start_single_node(certs.with_cert("node", "--new-cluster"));
+    wait_for_log(&cluster, 1, &format!("node.pem expires at {}-01-01", year + 2));
 }
 
 #[needs("openssl")]
@@ -301,12 +297,12 @@ fn a_node_warns_before_its_certificate_expires() {
 fn pem_files_are_read_in_the_formats_that_people_save_them_in() {
     let certs = Authority::new();
     let cluster = start_single_node(certs.with_cert("node", "--new-cluster"));
-    let put = || certs.with_cert("own", "")(cluster.kv_command("put colour blue"));
+    let put_command = || certs.with_cert("own", "")(cluster.kv_command("put colour blue"));
 
     certs.issue("middle", "ca", CA_EXTENSIONS, VALID_YEARS);
     certs.openssl("genrsa -out own.key 2048");
     certs.sign("own", "middle", CLIENT_EXTENSIONS, VALID_YEARS);
-    ends_with(&mut put(), 4, &["Any intermediate certificates must follow"]);
+    ends_with(&mut put_command(), EXIT_FAILURE, &["Any intermediate certificates must follow"]);
 
     // Returns a file's PEM text with a byte order mark, trailing spaces and CRLF line endings.
     let windows_style = |file| {
@@ -315,10 +311,10 @@ fn pem_files_are_read_in_the_formats_that_people_save_them_in() {
     };
     certs.write("own.pem", &(windows_style("own.pem") + &windows_style("middle.pem")));
     certs.write("rsa.key", &certs.read("own.key"));
-    for format in ["pkcs8 -topk8 -nocrypt", "pkey -traditional"] {
-        certs.openssl(&format!("{format} -in rsa.key -out own.key"));
+    for conversion in ["pkcs8 -topk8 -nocrypt", "pkey -traditional"] {
+        certs.openssl(&format!("{conversion} -in rsa.key -out own.key"));
         certs.write("own.key", &windows_style("own.key"));
-        answered(&mut put());
+        answered(&mut put_command());
     }
 
     // One file mixes Latin-1 text before the first certificate with UTF-16 for the second.
@@ -329,7 +325,7 @@ fn pem_files_are_read_in_the_formats_that_people_save_them_in() {
         format!("\u{feff}Z\u{fc}rich\n{middle_pem}").encode_utf16().flat_map(u16::to_le_bytes).collect();
     fs::write(certs.path("own.pem"), [b"friendlyName: Z\xfcrich\n", own_pem.as_bytes(), &utf16_bytes].concat())
         .unwrap();
-    answered(&mut put());
+    answered(&mut put_command());
 
     // Key files that can't be used get a specific error.
     for (command, cause) in [
@@ -340,17 +336,15 @@ fn pem_files_are_read_in_the_formats_that_people_save_them_in() {
         ("x509 -in ca.pem", "no complete private key"),
     ] {
         certs.openssl(&format!("{command} -out own.key"));
-        ends_with(&mut put(), 4, &[cause]);
+        ends_with(&mut put_command(), EXIT_FAILURE, &[cause]);
     }
 
     // etcdctl uses `--key` for the private key, but here that option is the cluster key.
     let with_etcdctl_options = certs.with_cert("", "--cert client.pem --key client.key --cacert ca.pem");
-    ends_with(&mut with_etcdctl_options(cluster.kv_command("status")), 4, &["use --key-file"]);
-    ends_with(
-        paxos("node --id 1 --peers 1=127.0.0.1:0 --client-cert-auth --data").arg(certs.path("n1")),
-        2,
-        &["--cert-file is missing"],
-    );
+    ends_with(&mut with_etcdctl_options(cluster.kv_command("status")), EXIT_FAILURE, &["use --key-file"]);
+
+    let mut node = paxos("node --id 1 --peers 1=127.0.0.1:0 --client-cert-auth --data");
+    ends_with(node.arg(certs.path("n1")), EXIT_USAGE, &["--cert-file is missing"]);
 }
 
 /// Exit code 4 lets a service manager restart the node, which helps if a file is missing or only partly written. A
@@ -365,21 +359,22 @@ fn a_node_exits_with_4_if_its_tls_files_may_be_incomplete() {
         || certs.with_cert("node", "--new-cluster")(paxos("node --id 1 --peers 1=127.0.0.1:0 --data n1"));
 
     for (file, contents, code, cause) in [
-        ("node.pem", None, 4, "cannot read node.pem"),
-        ("node.key", None, 4, "cannot read node.key"),
-        ("ca.pem", None, 4, "cannot read ca.pem"),
-        ("ca.pem", Some(""), 4, "contains no certificate"),
-        ("node.pem", Some(&cert[..cert.len() - 40]), 4, "is incomplete"),
-        ("node.key", Some(&key[..key.len() - 40]), 4, "no complete private key"),
-        ("node.key", Some(&certs.read("client.key")), 4, "does not match"),
-        ("node.key", Some(&cert), 2, "no complete private key"),
-        ("node.pem", Some(&key), 2, "contains no certificate"),
+        ("node.pem", None, EXIT_FAILURE, "cannot read node.pem"),
+        ("node.key", None, EXIT_FAILURE, "cannot read node.key"),
+        ("ca.pem", None, EXIT_FAILURE, "cannot read ca.pem"),
+        ("ca.pem", Some(""), EXIT_FAILURE, "contains no certificate"),
+        ("node.pem", Some(&cert[..cert.len() - 40]), EXIT_FAILURE, "is incomplete"),
+        ("node.key", Some(&key[..key.len() - 40]), EXIT_FAILURE, "no complete private key"),
+        ("node.key", Some(&certs.read("client.key")), EXIT_FAILURE, "does not match"),
+        ("node.key", Some(&cert), EXIT_USAGE, "no complete private key"),
+        ("node.pem", Some(&key), EXIT_USAGE, "contains no certificate"),
     ] {
         let original = certs.read(file);
         match contents {
             Some(contents) => certs.write(file, contents),
             None => fs::remove_file(certs.path(file)).unwrap(),
         }
+
         ends_with(&mut node_command(), code, &[cause]);
         certs.write(file, &original);
     }
@@ -396,6 +391,7 @@ fn a_node_explains_why_a_certificate_is_unsupported() {
         certs.openssl(command);
         certs.sign(name, name, CA_EXTENSIONS, VALID_YEARS);
     }
+
     certs.write("trusted.pem", &["ca.pem", "curve.pem", "short.pem"].map(|file| certs.read(file)).concat());
     let cluster = start_single_node(
         certs.with_cert("", "--new-cluster --cert-file node.pem --key-file node.key --trusted-ca-file trusted.pem"),
@@ -414,7 +410,11 @@ fn a_node_explains_why_a_certificate_is_unsupported() {
             "x509 -req -in client.csr -CA {signer}.pem -CAkey {signer}.key -set_serial 1 -out client.pem \
              -extfile {options}"
         ));
-        ends_with(&mut certs.with_cert("client", "")(cluster.kv_command("put a b")), 4, &["rejected the certificate"]);
+        ends_with(
+            &mut certs.with_cert("client", "")(cluster.kv_command("put a b")),
+            EXIT_FAILURE,
+            &["rejected the certificate"],
+        );
         wait_for_log(&cluster, 1, cause);
     }
 
@@ -447,6 +447,7 @@ fn commands_support_host_names_and_tls_environment_variables() {
         for address in &mut cluster.addresses {
             *address = address.replace("127.0.0.1", "localhost");
         }
+
         let options = if protocol.is_empty() { "" } else { "--new-cluster" };
         for node in 1..=3 {
             restart_node(&mut cluster, node, certs.with_cert("node", options));
@@ -482,8 +483,8 @@ fn a_local_cluster_remembers_its_certificates_and_uses_them_for_new_members() {
     for cert_name in ["node", ""] {
         let (stdin, stdin_writer) = std::io::pipe().unwrap();
         let mut command = certs.with_cert(cert_name, "")(paxos("cluster --data here --stop-with-stdin"));
-        let mut cluster = Guard::spawn(command.stdin(stdin));
-        while !cluster.line().expect("it runs").contains("is ready") {}
+        let mut supervisor = Guard::spawn(command.stdin(stdin));
+        while !supervisor.line().expect("it runs").contains("is ready") {}
 
         if cert_name.is_empty() {
             run_client(&format!("members add 4={}", Cluster::single_decree().addresses[0]));
@@ -494,6 +495,6 @@ fn a_local_cluster_remembers_its_certificates_and_uses_them_for_new_members() {
         }
 
         drop(stdin_writer);
-        assert_eq!(cluster.exit_code(), Some(0));
+        assert_eq!(supervisor.exit_code(), Some(0));
     }
 }

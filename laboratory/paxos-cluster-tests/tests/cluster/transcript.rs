@@ -52,21 +52,23 @@ pub(crate) fn follow_in(work_dir: &Path, name: &str, variables: &[(&str, &str)])
             continuation_lines(prelude),
             continuation_lines(rest)
         );
+
         let mut shell = Command::new("sh");
         shell.args(["-ec", &script]).current_dir(work_dir).env("TMPDIR", &temp_dir).env_remove("RUST_LOG");
         // As in `support::paxos`, the invalid `CARGO` keeps a test from building the laboratory.
         shell.env("CARGO", "no-cargo-in-tests").env("PROGRAM", crate::PROGRAM).env("ROOT", ROOT);
+
         let (code, stdout, stderr) = run(shell.envs(variables.iter().copied()));
         let context = format!("in {name}.txt\n$ {first_line}\nexit {code}\n{stdout}{stderr}");
 
         // The indented lines are the expectations, each of the form `KIND TEXT`.
         let indented_lines = rest.lines().filter_map(|line| line.strip_prefix("  "));
         let expectations: Vec<_> = indented_lines.map(|line| line.split_once(' ').unwrap_or((line, ""))).collect();
-        let expects = |kind| expectations.iter().any(|(other_kind, _)| *other_kind == kind);
-        assert!(
-            (code == 0 || expects("exit")) && (stderr.is_empty() || expects("err")),
-            "expected a success {context}"
-        );
+        let has_expectation = |kind| expectations.iter().any(|(other_kind, _)| *other_kind == kind);
+        let is_code_expected = code == 0 || has_expectation("exit");
+        let is_stderr_expected = stderr.is_empty() || has_expectation("err");
+        assert!(is_code_expected && is_stderr_expected, "expected a success {context}");
+
         for (kind, text) in expectations {
             assert!(meets_expectation(kind, text, code, &stdout, &stderr), "expected `{kind} {text}` {context}");
         }

@@ -1,4 +1,5 @@
-//! The actions that the simulated operator can take, and the mistakes that it makes along the way.
+//! The actions that the simulated operator can take, and the mistakes that it makes along the way. A node's *service
+//! file* holds the command that starts it.
 
 use std::fs;
 
@@ -7,8 +8,9 @@ use paxos_node::Key;
 
 use super::{
     advice::quoted_commands,
-    site::{CLUSTER_NAME, Site},
+    site::{CLUSTER_NAME, PreviousLocation, Site},
 };
+use crate::support::EXIT_NEGATIVE;
 
 /// A mistake or mishap that occurs while a node is being added.
 #[derive(Clone, Copy, Debug)]
@@ -16,13 +18,13 @@ pub(super) enum Mistake {
     /// Everything goes as planned.
     Nothing,
     /// The node is started, with this extra flag, before it has been added.
-    NodeFirst(&'static str),
+    StartedBeforeAdded(&'static str),
     /// The command gives an address at which the node isn't listening.
     WrongAddress,
     /// The operator interrupts the command and then runs it again.
     CtrlC,
     /// The command is run in two terminals at the same time.
-    Twice,
+    TwoTerminals,
     /// The new node is never started, and the operator abandons the change.
     NeverStarted,
 }
@@ -61,10 +63,11 @@ impl Site {
             }
         }
 
-        let performed = (0..1_000).find_map(|_| {
+        let performed = (0..MAX_ACTION_ATTEMPTS).find_map(|_| {
             let weighted_actions = ACTIONS.iter().flat_map(|entry @ (weight, ..)| vec![entry; *weight]);
             let (_, description, action) = self.random.pick(weighted_actions)?;
-            action(self).map(|()| description)
+            action(self)?;
+            Some(description)
         });
         self.add_to_journal(format!("# ---------- done: {}", performed.unwrap()));
     }
@@ -72,28 +75,29 @@ impl Site {
     /// Adds machine `id` to the cluster with `paxos members SUBCOMMAND ID=ADDRESS`, making `mistake` along the way.
     pub(super) fn add_member(&mut self, subcommand: &str, id: u8, mistake: Mistake) {
         self.add_to_journal(format!("# slip: {mistake:?}"));
-        let mut line = self.command_line(&format!("members {subcommand} {}", self.peer_entry(id)));
+        let mut command_line = self.command_line(&format!("members {subcommand} {}", self.peer_entry(id)));
         let mut second_terminal = None;
 
         match mistake {
             Mistake::Nothing => {}
-            Mistake::NodeFirst(flag) => {
-                self.machine(id).service_command = self.current_node_command(id) + flag;
+            Mistake::StartedBeforeAdded(flag) => {
+                self.machine_mut(id).service_command = self.current_node_command(id) + flag;
                 self.start(id);
                 if subcommand == "add" {
                     self.wait_until_settled();
                 }
             }
             Mistake::WrongAddress => {
-                self.machine(id).service_command = self.current_node_command(id) + " --join";
+                self.machine_mut(id).service_command = self.current_node_command(id) + " --join";
                 self.start(id);
-                line = line.replace(&self.peer_entry(id), &format!("{id}={}", self.take_unused_address()));
+                command_line =
+                    command_line.replace(&self.peer_entry(id), &format!("{id}={}", self.take_unused_address()));
             }
-            Mistake::CtrlC => self.run_and_interrupt(&line),
-            Mistake::Twice => second_terminal = Some(self.spawn(&line)),
+            Mistake::CtrlC => self.run_and_interrupt(&command_line),
+            Mistake::TwoTerminals => second_terminal = Some(self.spawn(&command_line)),
             Mistake::NeverStarted => {
                 let removal = self.wait_for("the command says how to give up", |site| {
-                    let (_, output) = site.run(&format!("{line} --wait 300ms"));
+                    let (_, output) = site.run(&format!("{command_line} --wait 300ms"));
                     quoted_commands(&output).find(|command| command.contains("remove")).map(str::to_owned)
                 });
                 self.run_advised_command(&removal);
@@ -102,7 +106,7 @@ impl Site {
             }
         }
 
-        let is_added = self.change_members(&line);
+        let is_added = self.change_members(&command_line);
         drop(second_terminal);
 
         let expected_set = if subcommand.contains("--learner") { &self.learners } else { &self.voters };
@@ -111,8 +115,8 @@ impl Site {
     }
 
     /// Runs a command, and presses Ctrl-C once it has printed a random number of lines.
-    fn run_and_interrupt(&mut self, line: &str) {
-        let mut process = self.spawn(line);
+    fn run_and_interrupt(&mut self, command_line: &str) {
+        let mut process = self.spawn(command_line);
         let line_count = self.random.pick(0..5).unwrap();
         self.wait_for("the command prints lines or ends", |site| {
             let output = process.output();
@@ -131,7 +135,7 @@ impl Site {
 
         // Sometimes the operator thinks that the change is stuck, and restarts the nodes in the middle of it.
         if self.random.one_in(2) {
-            for id in self.running() {
+            for id in self.running_nodes() {
                 self.start(id);
             }
         }
@@ -147,21 +151,21 @@ impl Site {
         if let Some(address) = self.random.pick(reusable_addresses)
             && self.random.one_in(2)
         {
-            self.machine(id).address = address;
+            self.machine_mut(id).address = address;
         }
         id
     }
 
-    /// Adds a voter or a learner, unless the cluster already has six members.
+    /// Adds a voter or a learner, unless the cluster is full.
     fn add_node(&mut self) -> Option<()> {
-        if self.members().len() >= 6 {
+        if self.members().len() >= MAX_MEMBERS {
             return None;
         }
 
         let id = self.provision_machine();
         let (subcommand, mistake) = match self.random.pick(0..4)? {
-            0 => ("add --learner", self.random.pick([Mistake::Nothing, Mistake::CtrlC, Mistake::Twice])?),
-            1 => ("add", Mistake::NodeFirst(self.random.pick(["", " --new-cluster"])?)),
+            0 => ("add --learner", self.random.pick([Mistake::Nothing, Mistake::CtrlC, Mistake::TwoTerminals])?),
+            1 => ("add", Mistake::StartedBeforeAdded(self.random.pick(["", " --new-cluster"])?)),
             _ => ("add", self.random.pick(MISTAKES)?),
         };
         self.add_member(subcommand, id, mistake);
@@ -183,9 +187,10 @@ impl Site {
         // Sometimes a second operator tries to replace the same node, is rejected, and follows the advice.
         if self.voters.contains(&new_id) && self.random.one_in(3) {
             let other_id = self.new_machine();
-            let line = self.command_line(&format!("members replace {old_id} {}", self.peer_entry(other_id)));
-            let (_, output) = self
-                .wait_for("a second operator is refused", |site| Some(site.run(&line)).filter(|(code, _)| *code == 1));
+            let command_line = self.command_line(&format!("members replace {old_id} {}", self.peer_entry(other_id)));
+            let (_, output) = self.wait_for("a second operator is refused", |site| {
+                Some(site.run(&command_line)).filter(|(code, _)| *code == EXIT_NEGATIVE)
+            });
             if self.members().len() < 5 {
                 self.run_advised_command(quoted_commands(&output).next().unwrap());
             }
@@ -194,7 +199,7 @@ impl Site {
     }
 
     fn promote_learner(&mut self) -> Option<()> {
-        let id = self.random.pick(&self.learners & &self.running())?;
+        let id = self.random.pick(&self.learners & &self.running_nodes())?;
         self.change_members_with_mistakes(&format!("members promote {id}"));
         assert!(self.voters.contains(&id));
         Some(())
@@ -213,7 +218,9 @@ impl Site {
         if self.random.one_in(3) {
             self.run_and_interrupt(&self.command_line(arguments));
         }
-        for _ in 0..self.random.pick([1, 1, 2]).unwrap() {
+
+        let run_count = self.random.pick([1, 1, 2]).unwrap();
+        for _ in 0..run_count {
             self.change_members(&self.command_line(arguments));
         }
     }
@@ -223,11 +230,14 @@ impl Site {
         let id = self.pick_dispensable_member()?;
         self.kill(id);
 
-        let machine = self.machine(id);
+        let machine = self.machine_mut(id);
         let has_peers_option = machine.service_command.contains("--peers");
-        machine.before_move = has_peers_option.then(|| (machine.address.clone(), machine.service_command.clone()));
-        self.machine(id).address = self.take_unused_address();
-        self.machine(id).service_command = self.current_node_command(id);
+        machine.before_move = has_peers_option.then(|| PreviousLocation {
+            address: machine.address.clone(),
+            service_command: machine.service_command.clone(),
+        });
+        self.machine_mut(id).address = self.take_unused_address();
+        self.machine_mut(id).service_command = self.current_node_command(id);
 
         let starts_before_move = self.random.one_in(2);
         if starts_before_move {
@@ -248,8 +258,8 @@ impl Site {
     /// Moves a node back to its previous address by restarting it with its old service file.
     fn start_at_old_address(&mut self) -> Option<()> {
         let id = self.pick_dispensable_member()?;
-        let machine = self.machine(id);
-        let (address, service_command) = machine.before_move.take()?;
+        let machine = self.machine_mut(id);
+        let PreviousLocation { address, service_command } = machine.before_move.take()?;
         machine.address = address;
         machine.service_command = service_command;
 
@@ -270,13 +280,13 @@ impl Site {
 
     /// Picks a member that can be stopped without losing the quorum.
     fn pick_dispensable_member(&mut self) -> Option<u8> {
-        let essential_voters = if self.spare_voters() == 0 { &self.voters & &self.running() } else { [].into() };
+        let essential_voters = if self.spare_voters() == 0 { self.running_voters() } else { [].into() };
         self.random.pick(&self.members() - &essential_voters)
     }
 
     fn stop_node(&mut self) -> Option<()> {
         let id = self.pick_dispensable_member()?;
-        let mut process = self.machine(id).process.take()?;
+        let mut process = self.machine_mut(id).process.take()?;
         let signal = self.random.pick(["TERM", "KILL"])?;
 
         self.add_to_journal(format!("# kill -{signal} n{id}"));
@@ -288,13 +298,14 @@ impl Site {
     /// Follows the advice of `paxos members` about a failed voter, by either replacing it or restarting the stopped
     /// nodes.
     fn repair_failed_voter(&mut self) -> Option<()> {
-        let failed_id = *(&self.voters - &self.running()).first()?;
+        let failed_id = *(&self.voters - &self.running_nodes()).first()?;
         self.wait_for("`members` says what to do", |site| {
             let (_, output) = site.run(&site.command_line("members"));
             let advice = output.lines().find(|line| line.starts_with("Not responding: "))?;
-            match quoted_commands(advice)
-                .find(|command| command.contains(&format!("replace {failed_id} ")) && site.random.one_in(2))
-            {
+
+            let replacement = quoted_commands(advice)
+                .find(|command| command.contains(&format!("replace {failed_id} ")) && site.random.one_in(2));
+            match replacement {
                 Some(command) => _ = site.run_advised_command(command),
                 None => site.start_named_nodes(advice),
             }
@@ -305,7 +316,7 @@ impl Site {
 
     /// Kills all the voters but one, and then repairs the cluster.
     fn lose_majority(&mut self) -> Option<()> {
-        let survivor = self.random.pick(&self.voters & &self.running()).filter(|_| self.voters.len() > 1)?;
+        let survivor = self.random.pick(self.running_voters()).filter(|_| self.voters.len() > 1)?;
         for id in &self.voters - &[survivor].into() {
             self.kill(id);
         }
@@ -330,7 +341,8 @@ impl Site {
     /// Writes the current members and a random flag into a node's service file, and restarts the node.
     fn update_service_file(&mut self) -> Option<()> {
         let id = self.random.pick(self.members())?;
-        self.machine(id).service_command = self.current_node_command(id) + self.random.pick(EMPTY_DIRECTORY_FLAGS)?;
+        self.machine_mut(id).service_command =
+            self.current_node_command(id) + self.random.pick(EMPTY_DIRECTORY_FLAGS)?;
         self.start(id);
         Some(())
     }
@@ -338,7 +350,7 @@ impl Site {
     /// Restarts a node with an outdated version of either the shared `cluster.toml` or its own `members.toml`.
     fn restore_old_file(&mut self) -> Option<()> {
         let id = self.random.pick(self.members())?;
-        let is_shared = self.setup.file && self.random.one_in(2);
+        let is_shared = self.setup.uses_config_file && self.random.one_in(2);
         let name = if is_shared { "cluster.toml".into() } else { format!("n{id}/members.toml") };
         let old_text = self.old_files.remove(&name)?;
         if old_text == fs::read_to_string(self.path(&name)).unwrap() {
@@ -347,7 +359,7 @@ impl Site {
 
         // Commands only work if the old file has the current address of at least one running member.
         let is_listed = |id: &u8| old_text.contains(&format!("\n{id} = {:?}", self.machines[id].address));
-        if !self.running().iter().any(is_listed) {
+        if !self.running_nodes().iter().any(is_listed) {
             return None;
         }
 
@@ -362,7 +374,7 @@ impl Site {
     fn replace_disk(&mut self) -> Option<()> {
         let id = self.pick_dispensable_member()?;
         if self.random.one_in(2) {
-            self.machine(id).service_command =
+            self.machine_mut(id).service_command =
                 self.current_node_command(id) + self.random.pick(EMPTY_DIRECTORY_FLAGS)?;
         }
         self.erase_data(id);
@@ -372,7 +384,11 @@ impl Site {
         let may_be_second_cluster = self.machines[&id].service_command.contains("--new-cluster");
         self.wait_for("`kv status` names the nodes that a recovery needs", |site| {
             site.follow_node_advice();
-            if site.setup.protocol == "raft" || !site.voters.contains(&id) || site.voters.is_subset(&site.running()) {
+            // Only a Multi-Paxos voter recovers, and it needs replies from the other nodes to do so.
+            if site.setup.protocol == "raft"
+                || !site.voters.contains(&id)
+                || site.voters.is_subset(&site.running_nodes())
+            {
                 return Some(());
             }
 
@@ -391,12 +407,13 @@ impl Site {
 
     /// Starts a former member that still has its service file and its data.
     fn start_removed_node(&mut self) -> Option<()> {
-        let former_members = self
-            .machines
-            .iter()
-            .filter(|(id, machine)| !self.members().contains(id) && !machine.service_command.is_empty());
-        let candidates: Vec<_> =
-            former_members.map(|(id, _)| *id).filter(|id| self.path(&format!("n{id}/wal")).exists()).collect();
+        let mut candidates = Vec::new();
+        for (id, machine) in &self.machines {
+            let is_former_member = !self.members().contains(id) && !machine.service_command.is_empty();
+            if is_former_member && self.path(&format!("n{id}/wal")).exists() {
+                candidates.push(*id);
+            }
+        }
 
         let id = self.random.pick(candidates)?;
         self.start(id);
@@ -410,7 +427,7 @@ impl Site {
     }
 
     fn transfer_leadership(&mut self) -> Option<()> {
-        let id = self.random.pick(&self.voters & &self.running())?;
+        let id = self.random.pick(self.running_voters())?;
         self.run_until_success(&format!("kv transfer {id}"));
         Some(())
     }
@@ -418,12 +435,12 @@ impl Site {
     /// Writes more than the 8 MiB after which a store takes a snapshot. All the writes go to the same key, so the
     /// snapshot stays small.
     fn trigger_snapshot(&mut self) -> Option<()> {
-        if !self.setup.snapshots {
+        if !self.setup.takes_snapshots {
             return None;
         }
 
         let nodes = self.voters.iter().map(|id| (NodeId(*id), self.machines[id].address.parse().unwrap()));
-        let key = self.setup.key.then(|| Key::read(self.path("key")).unwrap());
+        let key = self.setup.uses_key.then(|| Key::read(self.path("key")).unwrap());
         let client = Client::new(Config { key, ..Config::new(nodes.collect(), CLUSTER_NAME.into()) }).unwrap();
 
         for size in [250_000; 35].into_iter().chain([1]) {
@@ -433,14 +450,16 @@ impl Site {
     }
 }
 
+const MAX_ACTION_ATTEMPTS: usize = 1_000;
+const MAX_MEMBERS: usize = 6;
 /// The mistakes to pick from when adding or replacing a voter. `CtrlC` is listed twice to make it more likely.
 const MISTAKES: [Mistake; 7] = [
     Mistake::Nothing,
-    Mistake::NodeFirst(" --join"),
+    Mistake::StartedBeforeAdded(" --join"),
     Mistake::WrongAddress,
     Mistake::CtrlC,
     Mistake::CtrlC,
-    Mistake::Twice,
+    Mistake::TwoTerminals,
     Mistake::NeverStarted,
 ];
 /// The flags that a service file may contain to tell a node what an empty data directory means.

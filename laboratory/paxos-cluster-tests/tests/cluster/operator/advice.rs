@@ -4,15 +4,15 @@
 use std::collections::BTreeSet;
 
 use super::site::Site;
-use crate::support::last_message;
+use crate::support::{EXIT_FAILURE, EXIT_NEGATIVE, EXIT_UNKNOWN, last_message};
 
 impl Site {
     /// Runs a membership change command, following its advice and retrying until it succeeds. Returns false if the
     /// operator followed the advice to abandon the change instead.
-    pub(super) fn change_members(&mut self, line: &str) -> bool {
-        let mut line = line.to_owned();
+    pub(super) fn change_members(&mut self, command_line: &str) -> bool {
+        let mut command_line = command_line.to_owned();
         let has_succeeded = self.wait_for("the change succeeds", |site| {
-            let mut process = site.spawn(&line);
+            let mut process = site.spawn(&command_line);
             let code = site.wait_for("the command ends", |site| {
                 let code = process.exit_code();
                 site.start_printed_node(&process.output());
@@ -24,17 +24,19 @@ impl Site {
             if code == 0 {
                 return Some(true);
             }
-            assert!([1, 3, 4].contains(&code), "the command is invalid");
+            assert!([EXIT_NEGATIVE, EXIT_UNKNOWN, EXIT_FAILURE].contains(&code), "the command is invalid");
 
             // If the command has a wrong address, the operator either corrects it or gives up and removes the node.
-            let gives_up = line != site.with_correct_addresses(&line) && site.random.one_in(3);
+            let gives_up = command_line != site.with_correct_addresses(&command_line) && site.random.one_in(3);
             if let Some(correction) = quoted_commands(&output).find(|command| command.contains("members move")) {
-                if let Some(removal) =
-                    quoted_commands(&output).find(|command| command.contains("members remove") && gives_up)
+                if gives_up
+                    && let Some(removal) = quoted_commands(&output).find(|command| command.contains("members remove"))
                 {
-                    return Some(!site.run_advised_command(removal));
+                    // The original change is reported as failed once the removal has succeeded.
+                    let is_removed = site.run_advised_command(removal);
+                    return Some(!is_removed);
                 }
-                line = site.with_correct_addresses(&line);
+                command_line = site.with_correct_addresses(&command_line);
                 site.run_advised_command(correction);
             }
 
@@ -55,23 +57,27 @@ impl Site {
     pub(super) fn run_advised_command(&mut self, command: &str) -> bool {
         self.add_to_journal(format!("# advice: {command}"));
 
-        let mut line = command.replace("ADDRESS-OF-A-MEMBER", &self.machines[&self.first_running_voter()].address);
-        if line.contains("NEW") {
+        let mut command_line =
+            command.replace("ADDRESS-OF-A-MEMBER", &self.machines[&self.first_running_voter()].address);
+        if command_line.contains("NEW") {
             let new_id = self.new_machine();
-            line = line.replace("NEW=HOST:PORT", &self.peer_entry(new_id)).replace("NEW", &self.peer_entry(new_id));
+            command_line = command_line
+                .replace("NEW=HOST:PORT", &self.peer_entry(new_id))
+                .replace("NEW", &self.peer_entry(new_id));
         }
-        let line = if line.contains("=HOST:PORT") { self.with_correct_addresses(&line) } else { line };
+        let command_line =
+            if command_line.contains("=HOST:PORT") { self.with_correct_addresses(&command_line) } else { command_line };
 
-        self.change_members(&line)
+        self.change_members(&command_line)
     }
 
-    /// If `output` contains the command for a new node that has no service file yet, saves the command and starts the
-    /// node.
+    /// If `output` contains the command for a new node, saves it as that node's service file (the command that starts
+    /// it) and starts the node. Does nothing if the node already has a service file.
     pub(super) fn start_printed_node(&mut self, output: &str) {
         let Some(line) = output.lines().map(str::trim).find(|line| line.starts_with("paxos node")) else { return };
         let id = option_value(line, "--id").unwrap().parse().unwrap();
         if self.machines[&id].service_command.is_empty() {
-            self.machine(id).service_command = line.replace('\'', "");
+            self.machine_mut(id).service_command = line.replace('\'', "");
             self.start(id);
         }
     }
@@ -81,20 +87,20 @@ impl Site {
         let words = text.split(|character: char| !character.is_alphanumeric());
         let named_ids: BTreeSet<u8> = words.filter_map(|word| word.strip_prefix('n')?.parse().ok()).collect();
         let named_members = &named_ids & &self.members();
-        for id in &named_members - &self.running() {
+        for id in &named_members - &self.running_nodes() {
             self.start(id);
         }
     }
 
     /// Reads each node's log and follows any advice in it.
     pub(super) fn follow_node_advice(&mut self) {
-        for id in self.running() {
-            let Some(process) = &mut self.machine(id).process else { continue };
+        for id in self.running_nodes() {
+            let Some(process) = &mut self.machine_mut(id).process else { continue };
             let code = process.exit_code();
             let output = process.output();
 
             if let Some(code) = code {
-                self.machine(id).process = None;
+                self.machine_mut(id).process = None;
                 let exit_message =
                     last_message(&output, |line| line.starts_with("error") || line.contains("has stopped"));
                 self.add_output_to_journal(code, exit_message.as_deref().unwrap_or(&output));
@@ -155,7 +161,8 @@ impl Site {
 
         if advises("add a current member to --peers")
             && let Some(old_peers) = option_value(&command, "--peers")
-            && let Some(member) = (&self.voters & &self.running())
+            && let Some(member) = self
+                .running_voters()
                 .into_iter()
                 .find(|voter| self.machines[voter].address != self.machines[&id].address)
         {
@@ -168,17 +175,18 @@ impl Site {
         }
 
         assert!(is_understood, "n{id} has ended without advice: {advice}");
-        self.machine(id).service_command = command;
+        self.machine_mut(id).service_command = command;
         self.start(id);
     }
 
     /// Whether the advice to extend `--peers` applies to node `id`: other members are running, but its `--peers` lists
     /// none of them.
     fn lists_no_running_member(&self, id: u8) -> bool {
-        let other_members = &(&self.members() & &self.running()) - &[id].into();
-        let peers = option_value(&self.machines[&id].service_command, "--peers");
-        !other_members.is_empty()
-            && peers.is_some_and(|peers| !other_members.iter().any(|other| peers.contains(&self.peer_entry(*other))))
+        let other_members = &(&self.members() & &self.running_nodes()) - &[id].into();
+        let Some(peers) = option_value(&self.machines[&id].service_command, "--peers") else { return false };
+
+        let is_listed = |member: &u8| peers.contains(&self.peer_entry(*member));
+        !other_members.is_empty() && !other_members.iter().any(is_listed)
     }
 
     fn was_ever_member(&self, id: u8) -> bool {
@@ -186,17 +194,17 @@ impl Site {
     }
 
     fn first_running_voter(&self) -> u8 {
-        *(&self.voters & &self.running()).first().unwrap()
+        *self.running_voters().first().unwrap()
     }
 
     /// Replaces the address in each `ID=ADDRESS` argument with that machine's actual address.
-    fn with_correct_addresses(&self, line: &str) -> String {
+    fn with_correct_addresses(&self, command_line: &str) -> String {
         let parse_entry_id = |word: &str| {
             let (id, _) = word.trim_matches('\'').split_once('=')?;
             id.parse().ok()
         };
-        let correct = |word: &str| parse_entry_id(word).map_or(word.into(), |id| self.peer_entry(id));
-        line.split(' ').map(correct).collect::<Vec<_>>().join(" ")
+        let correct_entry = |word: &str| parse_entry_id(word).map_or(word.into(), |id| self.peer_entry(id));
+        command_line.split(' ').map(correct_entry).collect::<Vec<_>>().join(" ")
     }
 }
 
@@ -206,6 +214,6 @@ pub(super) fn quoted_commands(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Returns the value of the option `name` in a command line.
-fn option_value<'a>(line: &'a str, name: &str) -> Option<&'a str> {
-    line.split(' ').skip_while(|word| *word != name).nth(1)
+fn option_value<'a>(command_line: &'a str, name: &str) -> Option<&'a str> {
+    command_line.split(' ').skip_while(|word| *word != name).nth(1)
 }

@@ -32,11 +32,14 @@ impl Site {
             let report = site.members_report()?;
 
             let is_healthy =
-                |node: &&Value| node["can_vote"] == true || node["role"] == "learner" && node["behind"] == 0;
-            let healthy_ids = report["nodes"].as_array()?.iter().filter(is_healthy).map(|node| parse_id(&node["node"]));
-            let is_settled =
-                healthy_ids.collect::<BTreeSet<_>>() == site.running() && parse_ids(&report["voters"]) == site.voters;
-            (is_settled && report["tolerates"] == site.spare_voters()).then_some(report)
+                |node: &&Value| node["can_vote"] == true || (node["role"] == "learner" && node["behind"] == 0);
+            let healthy_nodes = report["nodes"].as_array()?.iter().filter(is_healthy);
+            let healthy_ids: BTreeSet<_> = healthy_nodes.map(|node| parse_id(&node["node"])).collect();
+
+            let is_settled = healthy_ids == site.running_nodes()
+                && parse_ids(&report["voters"]) == site.voters
+                && report["tolerates"] == site.spare_voters();
+            is_settled.then_some(report)
         })
     }
 
@@ -44,7 +47,7 @@ impl Site {
     pub(super) fn refresh_members(&mut self) {
         // The only previous member may have left. Temporarily count all running nodes as members, so that the query
         // goes to them too.
-        self.learners = &self.learners | &self.running();
+        self.learners = &self.learners | &self.running_nodes();
         let report = self.wait_for("a node leads", Self::members_report);
 
         self.voters = parse_ids(&report["voters"]);
@@ -66,12 +69,15 @@ impl Site {
     /// Kills as many voters as `report` claims to tolerate, checks that a write succeeds, and restarts them.
     fn assert_tolerates_failures(&mut self, report: &Value) {
         let mut killed_ids = Vec::new();
-        // Half of the time, the leader is the first victim.
-        let mut leader = Some(parse_id(&report["leader"])).filter(|_| self.random.one_in(2));
+        // Half of the time, the leader is killed first.
+        let mut first_victim = Some(parse_id(&report["leader"])).filter(|_| self.random.one_in(2));
         for _ in 0..report["tolerates"].as_u64().unwrap() {
             // Killing a node that can't vote would prove nothing.
-            let candidates = &(&parse_ids(&report["can_vote"]) & &self.voters) & &self.running();
-            let victim = leader.take().filter(|id| candidates.contains(id)).or(self.random.pick(candidates)).unwrap();
+            let candidates = &parse_ids(&report["can_vote"]) & &self.running_voters();
+            let preferred_victim = first_victim.take().filter(|id| candidates.contains(id));
+            let random_victim = self.random.pick(candidates);
+            let victim = preferred_victim.or(random_victim).unwrap();
+
             self.kill(victim);
             killed_ids.push(victim);
         }
@@ -93,14 +99,14 @@ impl Site {
     /// The last step of a sequence: all the machines but one are lost, and the operator recovers the store from the
     /// survivor by following the advice of `paxos members`.
     pub(super) fn recover_from_one_survivor(&mut self) {
-        let survivor = self.random.pick(&self.voters & &self.running()).unwrap();
+        let survivor = self.random.pick(self.running_voters()).unwrap();
         self.wait_for("the survivor has all writes", |site| {
             let report = site.members_report()?;
             let is_caught_up_survivor = |node: &Value| parse_id(&node["node"]) == survivor && node["behind"] == 0;
             report["nodes"].as_array()?.iter().any(is_caught_up_survivor).then_some(())
         });
 
-        for id in &self.running() - &[survivor].into() {
+        for id in &self.running_nodes() - &[survivor].into() {
             self.kill(id);
         }
         if self.random.one_in(2) {
@@ -119,6 +125,7 @@ impl Site {
 
         let (code, _) = self.run(&format!("paxos restore {backup_file} --data restored --nodes 1"));
         assert_eq!(code, 0);
+
         let _node = self.spawn("paxos node --id 1 --config restored/cluster.toml");
         let (_, range_output) = self.wait_for("the new cluster answers", |site| {
             Some(site.run("paxos kv range --cluster restored")).filter(|(code, _)| *code == 0)
@@ -136,11 +143,11 @@ impl Site {
 
     /// Retries a client command until it succeeds, and returns its stdout. Doesn't start any nodes in the meantime.
     pub(super) fn run_until_success(&mut self, arguments: &str) -> String {
-        let line = self.command_line(arguments);
-        self.add_to_journal(line.clone());
+        let command_line = self.command_line(arguments);
+        self.add_to_journal(command_line.clone());
 
         self.wait_for(arguments, |site| {
-            let (code, stdout, stderr) = run(&mut site.command(&line));
+            let (code, stdout, stderr) = run(&mut site.command(&command_line));
             if code != 0 {
                 site.add_output_to_journal(code, &stderr);
             }

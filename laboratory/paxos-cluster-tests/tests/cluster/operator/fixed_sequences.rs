@@ -1,5 +1,5 @@
-//! Handwritten sequences of ordinary operator actions. Each must work either without further steps or by following the
-//! nodes' advice.
+//! Handwritten sequences of ordinary operator actions on a [`Site`], a set of machines that run real nodes. Each
+//! sequence must work either without further steps or by following the nodes' advice.
 
 use super::{
     actions::Mistake,
@@ -8,7 +8,7 @@ use super::{
 
 impl Site {
     fn with_founders(protocol: &'static str, founders: u8) -> Self {
-        Self::start_cluster(0, Setup { protocol, founders, key: true, ..Setup::default() })
+        Self::start_cluster(0, Setup { protocol, founders, uses_key: true, ..Setup::default() })
     }
 
     /// Makes a new machine a member with `paxos members SUBCOMMAND`, without any mistakes.
@@ -31,7 +31,7 @@ fn a_founder_can_start_with_the_current_members_as_its_peers() {
     site.kill(1);
     site.add_new_member("replace 3");
 
-    site.machine(1).service_command = site.current_node_command(1);
+    site.machine_mut(1).service_command = site.current_node_command(1);
     site.start(1);
     site.wait_for_log(1, "Removed: n3"); // either as a follower or as the next leader
     site.wait_until_settled();
@@ -73,12 +73,13 @@ fn a_removed_node_returns_after_all_its_peers_were_replaced() {
 
     // With its original `--peers`, n3 learns of its removal once new members (n7, then n8) have taken over old
     // addresses.
-    site.machine(3).service_command = original_command;
+    site.machine_mut(3).service_command = original_command;
     let removed_message = "n3 was removed from the cluster and has stopped";
     for previous_owner in [1, 3] {
         let id = site.new_machine();
-        site.machine(id).address = site.machines[&previous_owner].address.clone();
+        site.machine_mut(id).address = site.machines[&previous_owner].address.clone();
         site.add_member("add", id, Mistake::Nothing);
+
         site.wait_for(removed_message, |site| {
             let command = site.machines[&3].service_command.clone();
             let (_, output) = site.run(&command);

@@ -18,6 +18,7 @@ mod site;
 
 use std::{
     env,
+    ops::Range,
     panic::catch_unwind,
     time::{Duration, Instant},
 };
@@ -36,14 +37,7 @@ fn generated_sequences_with_raft() {
 
 /// Runs the even seeds (Multi-Paxos) if `parity` is 0, or the odd seeds (Raft) if it is 1.
 fn run_seeds(parity: u64) {
-    let requested_seeds = env::var(SEEDS_VARIABLE).ok().map(|text| {
-        let parse_seed =
-            |text: &str| text.parse::<u64>().expect("expected a seed such as 7, or a range such as 100..200");
-        match text.split_once("..") {
-            Some((from, to)) => parse_seed(from)..parse_seed(to),
-            None => parse_seed(&text)..parse_seed(&text) + 1,
-        }
-    });
+    let requested_seeds = env::var(SEEDS_VARIABLE).ok().map(|text| parse_seed_range(&text));
     let budget = if env::var_os("PAXOS_FULL").is_some() { TIME_BUDGET } else { TIME_BUDGET / 5 };
     let deadline = requested_seeds.is_none().then(|| Instant::now() + budget);
 
@@ -60,18 +54,27 @@ fn run_seeds(parity: u64) {
     assert!(rerun_commands.is_empty(), "to repeat the seeds that have failed:{rerun_commands}");
 }
 
+/// Parses a single seed such as `7`, or a range such as `100..200`.
+fn parse_seed_range(text: &str) -> Range<u64> {
+    let parse_seed = |text: &str| text.parse::<u64>().expect("expected a seed such as 7, or a range such as 100..200");
+    match text.split_once("..") {
+        Some((start, end)) => parse_seed(start)..parse_seed(end),
+        None => parse_seed(text)..parse_seed(text) + 1,
+    }
+}
+
 /// Runs the sequence of actions for one seed. The sequence is cut short once `deadline` has passed.
 fn run_sequence(seed: u64, deadline: Option<Instant>) {
     let mut random = Random { state: seed };
     let setup = Setup {
         protocol: if seed.is_multiple_of(2) { "multi" } else { "raft" },
         founders: random.pick([1, 3, 3, 5]).unwrap(),
-        leases: random.one_in(2),
-        snapshots: random.one_in(2),
-        key: random.one_in(2),
-        file: random.one_in(3),
+        uses_leases: random.one_in(2),
+        takes_snapshots: random.one_in(2),
+        uses_key: random.one_in(2),
+        uses_config_file: random.one_in(3),
     };
-    let mut site = Site::start_cluster(seed, Setup { key: setup.key || setup.file, ..setup });
+    let mut site = Site::start_cluster(seed, Setup { uses_key: setup.uses_key || setup.uses_config_file, ..setup });
 
     for action_count in 0..MAX_ACTIONS {
         if action_count >= MIN_ACTIONS && deadline.is_some_and(|deadline| Instant::now() >= deadline) {

@@ -21,6 +21,7 @@ fn a_leader_that_restarts_between_two_requests_reports_the_current_members() {
     let id = site.new_machine();
     let leader_address = site.machines[&1].address.clone();
     site.add_member("add", id, Mistake::Nothing);
+
     let (code, ..) = run_with_retries(site.command(&site.command_line("kv put")).args(["", MARKER_VALUE]));
     assert_eq!(code, 0);
 
@@ -28,10 +29,11 @@ fn a_leader_that_restarts_between_two_requests_reports_the_current_members() {
     let has_restarted = Cell::new(false);
     site.wait_for("n1 answers the read", |site| {
         site.run_until_success("kv transfer 1");
+
         let relay = Relay::to(leader_address.parse().unwrap());
         relay.hold_answers_with(MARKER_VALUE);
-        let config = Config::new([(NodeId(1), relay.address())].into(), CLUSTER_NAME.into());
-        let client = Client::new(Config { deadline: Duration::from_secs(2), ..config });
+        let relay_config = Config::new([(NodeId(1), relay.address())].into(), CLUSTER_NAME.into());
+        let client = Client::new(Config { deadline: Duration::from_secs(2), ..relay_config });
 
         let restart = async {
             while !relay.has_held() {
@@ -47,6 +49,7 @@ fn a_leader_that_restarts_between_two_requests_reports_the_current_members() {
 
             has_restarted.set(true);
             relay.heal();
+            // Never finish, so that the `select!` below ends with the client's response.
             pending().await
         };
 

@@ -27,13 +27,13 @@ pub(super) struct Setup {
     /// The number of nodes that the cluster starts with.
     pub(super) founders: u8,
     /// Whether the nodes run with `--leases`.
-    pub(super) leases: bool,
+    pub(super) uses_leases: bool,
     /// Whether the logs are compacted from time to time.
-    pub(super) snapshots: bool,
+    pub(super) takes_snapshots: bool,
     /// Whether nodes and commands use a cluster key (`--key`).
-    pub(super) key: bool,
-    /// Whether nodes and commands use a `cluster.toml` instead of `--peers` and `--to`. This requires `key`.
-    pub(super) file: bool,
+    pub(super) uses_key: bool,
+    /// Whether nodes and commands use a `cluster.toml` instead of `--peers` and `--to`. This requires `uses_key`.
+    pub(super) uses_config_file: bool,
 }
 
 /// A cluster as its operator sees it. Prints its journal when it is dropped, and also its nodes' logs if the test has
@@ -62,9 +62,14 @@ pub(super) struct Machine {
     pub(super) address: String,
     /// The command in the machine's service file. It is empty until the operator has written one.
     pub(super) service_command: String,
-    /// The machine's address and service command from before its node was last moved.
-    pub(super) before_move: Option<(String, String)>,
+    /// Where the node ran before it was last moved.
+    pub(super) before_move: Option<PreviousLocation>,
     pub(super) process: Option<Process>,
+}
+
+pub(super) struct PreviousLocation {
+    pub(super) address: String,
+    pub(super) service_command: String,
 }
 
 impl Site {
@@ -95,12 +100,12 @@ impl Site {
         fs::write(site.path("cluster.toml"), config).unwrap();
 
         for id in site.voters.clone() {
-            let command = if setup.file {
+            let command = if setup.uses_config_file {
                 format!("paxos node --id {id} --config cluster.toml")
             } else {
                 site.current_node_command(id)
             };
-            site.machine(id).service_command = command + " --new-cluster";
+            site.machine_mut(id).service_command = command + " --new-cluster";
             site.start(id);
         }
 
@@ -121,7 +126,7 @@ impl Site {
         self.unused_addresses.pop().unwrap()
     }
 
-    pub(super) fn machine(&mut self, id: u8) -> &mut Machine {
+    pub(super) fn machine_mut(&mut self, id: u8) -> &mut Machine {
         self.machines.get_mut(&id).unwrap()
     }
 
@@ -130,13 +135,18 @@ impl Site {
     }
 
     /// The IDs of the nodes that have been started and aren't known to have exited.
-    pub(super) fn running(&self) -> BTreeSet<u8> {
+    pub(super) fn running_nodes(&self) -> BTreeSet<u8> {
         self.machines.iter().filter(|(_, machine)| machine.process.is_some()).map(|(id, _)| *id).collect()
+    }
+
+    pub(super) fn running_voters(&self) -> BTreeSet<u8> {
+        &self.voters & &self.running_nodes()
     }
 
     /// The number of running voters beyond a majority, which is how many more may fail.
     pub(super) fn spare_voters(&self) -> usize {
-        (&self.voters & &self.running()).len().saturating_sub(self.voters.len() / 2 + 1)
+        let majority = self.voters.len() / 2 + 1;
+        self.running_voters().len().saturating_sub(majority)
     }
 
     /// Formats a node as `ID=HOST:PORT`.
@@ -155,7 +165,7 @@ impl Site {
 
     /// Returns the full command line that runs `arguments`, such as `members remove 3`, against this cluster.
     pub(super) fn command_line(&self, arguments: &str) -> String {
-        if self.setup.file {
+        if self.setup.uses_config_file {
             return format!("paxos {arguments} --cluster .");
         }
         let addresses: Vec<_> = self.members().iter().map(|id| self.machines[id].address.as_str()).collect();
@@ -163,21 +173,22 @@ impl Site {
     }
 
     const fn key_option(&self) -> &'static str {
-        if self.setup.key { " --key key" } else { "" }
+        if self.setup.uses_key { " --key key" } else { "" }
     }
 
     /// Starts a node from its service file, without waiting for it to become ready. If the node is already running, it
     /// is killed first.
     pub(super) fn start(&mut self, id: u8) {
         self.kill(id);
-        let leases = if self.setup.leases { " --leases" } else { "" };
-        let snapshots = if self.setup.snapshots { " --checkpoint-past 1" } else { "" };
-        self.machine(id).process =
-            Some(self.spawn(&format!("{}{leases}{snapshots}", self.machines[&id].service_command)));
+
+        let leases = if self.setup.uses_leases { " --leases" } else { "" };
+        let snapshots = if self.setup.takes_snapshots { " --checkpoint-past 1" } else { "" };
+        let command_line = format!("{}{leases}{snapshots}", self.machines[&id].service_command);
+        self.machine_mut(id).process = Some(self.spawn(&command_line));
     }
 
     pub(super) fn kill(&mut self, id: u8) {
-        if self.machine(id).process.take().is_some() {
+        if self.machine_mut(id).process.take().is_some() {
             self.add_to_journal(format!("# kill -9 n{id}"));
         }
     }
@@ -190,24 +201,25 @@ impl Site {
         fs::remove_dir_all(self.path(&format!("n{id}"))).unwrap();
     }
 
-    /// Builds a command from a line as a user would type it. The arguments must not contain spaces, even inside quotes.
-    pub(super) fn command(&self, line: &str) -> Command {
-        let mut command = paxos(&line.strip_prefix("paxos ").unwrap().replace('\'', ""));
+    /// Builds a command from a command line as a user would type it. The arguments must not contain spaces, even inside
+    /// quotes.
+    pub(super) fn command(&self, command_line: &str) -> Command {
+        let mut command = paxos(&command_line.strip_prefix("paxos ").unwrap().replace('\'', ""));
         // Depending on this variable, the program would print its advice as `cargo paxos` instead of `paxos`.
         command.current_dir(&self.directory).env_remove("CARGO_PKG_NAME");
         command
     }
 
     /// Starts a command and adds it to the journal.
-    pub(super) fn spawn(&mut self, line: &str) -> Process {
-        self.add_to_journal(line.into());
+    pub(super) fn spawn(&mut self, command_line: &str) -> Process {
+        self.add_to_journal(command_line.into());
         let (file, output_path) = tempfile::NamedTempFile::new_in(&self.directory).unwrap().keep().unwrap();
-        Process { guard: Guard::spawn_into(&mut self.command(line), file), output_path }
+        Process { guard: Guard::spawn_into(&mut self.command(command_line), file), output_path }
     }
 
     /// Runs a command to completion, and returns its exit code and its combined stdout and stderr.
-    pub(super) fn run(&mut self, line: &str) -> (i32, String) {
-        let mut process = self.spawn(line);
+    pub(super) fn run(&mut self, command_line: &str) -> (i32, String) {
+        let mut process = self.spawn(command_line);
         let code = self.wait_for("the command ends", |_| process.exit_code());
         self.add_output_to_journal(code, &process.output());
         (code, process.output())
@@ -309,12 +321,13 @@ impl Random {
     }
 }
 
-/// Returns the IP address for a site's nodes. On Linux, each site gets its own loopback address, so that no other test
-/// can take the port of a stopped node.
+/// Returns the IP address for a site's nodes. On Linux, each site gets its own loopback address, made from the process
+/// ID and a counter, so that no other test can take the port of a stopped node.
 fn site_ip_address() -> String {
     static SITE_COUNT: AtomicU8 = AtomicU8::new(0);
     let [pid_low, pid_high, ..] = process::id().to_le_bytes();
     let site_number = SITE_COUNT.fetch_add(1, Relaxed);
+
     if cfg!(target_os = "linux") {
         format!("127.{}.{pid_low}.{site_number}", pid_high % 250 + 1)
     } else {

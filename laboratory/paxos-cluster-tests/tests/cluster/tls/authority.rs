@@ -32,14 +32,14 @@ impl Authority {
     }
 
     /// Generates a new key and a certificate for it. The certificate is self-signed if `signer` equals `name`.
-    pub(super) fn issue(&self, name: &str, signer: &str, extensions: &str, years: [u32; 2]) {
+    pub(super) fn issue(&self, name: &str, signer: &str, extensions: &str, validity_years: [u32; 2]) {
         self.openssl(&format!("ecparam -name prime256v1 -genkey -out {name}.key"));
-        self.sign(name, signer, extensions, years);
+        self.sign(name, signer, extensions, validity_years);
     }
 
     /// Writes the certificate `NAME.pem` for the existing key `NAME.key`.
-    pub(super) fn sign(&self, name: &str, signer: &str, extensions: &str, years: [u32; 2]) {
-        let [start, end] = years.map(|year| format!("{year}0101000000Z"));
+    pub(super) fn sign(&self, name: &str, signer: &str, extensions: &str, validity_years: [u32; 2]) {
+        let [start, end] = validity_years.map(|year| format!("{year}0101000000Z"));
         self.sign_between(name, signer, extensions, [&start, &end]);
     }
 

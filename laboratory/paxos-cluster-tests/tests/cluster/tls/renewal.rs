@@ -15,13 +15,14 @@ use super::{
     authority::{Authority, CA_EXTENSIONS, CLIENT_EXTENSIONS, LOCALHOST_EXTENSIONS, NODE_EXTENSIONS, VALID_YEARS},
     run_ok, start_single_node, wait_for_log, wait_for_metric,
 };
-use crate::support::{ends_with, paxos};
+use crate::support::{EXIT_FAILURE, ends_with, paxos};
 
 /// Whether the node has rejected the latest change to its TLS files.
 const RENEWAL_REJECTED_METRIC: &str = "paxos_certificate_renewal_refused";
 const EXPIRY_METRIC: &str = "paxos_certificate_expiry_timestamp_seconds";
 /// The start of the year 2100, in seconds since the Unix epoch.
 const START_OF_2100: u64 = 4_102_444_800;
+const SECONDS_PER_DAY: u64 = 86_400;
 
 /// Atomically replaces `file` with the concatenation of the files in `parts`.
 fn replace_file(certs: &Authority, file: &str, parts: &[&str]) {
@@ -40,6 +41,7 @@ fn a_bad_certificate_never_replaces_a_good_one() {
         certs.issue(name, signer, CA_EXTENSIONS, years);
     }
     replace_file(&certs, "ca.pem", &["ca.pem", "ended.pem"]);
+
     let both_names = "subjectAltName=IP:127.0.0.1,DNS:localhost,DNS:unused";
     certs.sign("node", "ca", both_names, VALID_YEARS);
     replace_file(&certs, "used.pem", &["node.pem"]);
@@ -51,27 +53,21 @@ fn a_bad_certificate_never_replaces_a_good_one() {
 
     let put_by_host_name =
         format!("kv put a b --deadline 20s --to {}", cluster.addresses[0].replace("127.0.0.1", "localhost"));
+
     // Each new connection also makes the node check its files.
     let assert_renewal_rejected = |cause: &str| {
         run_ok(certs.with_cert("client", "")(cluster.kv_command("put a b")));
         wait_for_log(&cluster, 1, &format!("the certificate in used.pem {cause}"));
     };
+
     // Once a client has used the name `localhost`, a renewed certificate must be valid for that name too.
     run_ok(certs.with_cert("client", "")(paxos(&put_by_host_name)));
 
+    let server_only = format!("{both_names}\nextendedKeyUsage=serverAuth");
+    let client_only = format!("{both_names}\nextendedKeyUsage=clientAuth");
     for (signer, extensions, years, cause) in [
-        (
-            "ca",
-            &*format!("{both_names}\nextendedKeyUsage=serverAuth"),
-            VALID_YEARS,
-            "lacks the extendedKeyUsage clientAuth",
-        ),
-        (
-            "ca",
-            &format!("{both_names}\nextendedKeyUsage=clientAuth"),
-            VALID_YEARS,
-            "lacks the extendedKeyUsage serverAuth",
-        ),
+        ("ca", server_only.as_str(), VALID_YEARS, "lacks the extendedKeyUsage clientAuth"),
+        ("ca", &client_only, VALID_YEARS, "lacks the extendedKeyUsage serverAuth"),
         ("ca", &format!("{both_names}\n{CA_EXTENSIONS}"), VALID_YEARS, "is self-signed or a CA certificate"),
         ("ca", &format!("{both_names}\nkeyUsage=cRLSign"), VALID_YEARS, "lacks the keyUsage digitalSignature"),
         ("ca", LOCALHOST_EXTENSIONS, VALID_YEARS, "is not valid for the name 127.0.0.1"),
@@ -180,7 +176,7 @@ fn with_an_unknown_ca_only_the_certificate_and_its_issuer_are_checked() {
     wait_for_log(&cluster, 1, "is not followed by its issuer's certificate");
 
     // The expired cross-signature doesn't hide the warning that the node's own certificate expires soon.
-    let tomorrow = openssl_timestamp(UNIX_EPOCH.elapsed().unwrap().as_secs() + 86_400);
+    let tomorrow = openssl_timestamp(UNIX_EPOCH.elapsed().unwrap().as_secs() + SECONDS_PER_DAY);
     certs.sign_between("leaf", "middle", NODE_EXTENSIONS, ["20200101000000Z", &tomorrow]);
     replace_file(&certs, "used.pem", &["leaf.pem", "middle.pem", "root.pem"]);
     wait_for_log(&cluster, 1, "Renew it before");
@@ -242,11 +238,8 @@ fn an_expired_certificate_fails_new_connections_but_not_open_ones() {
     };
 
     wait_for_log(&cluster, 1, "node.pem expired at");
-    ends_with(
-        &mut certs.with_cert("client", "")(cluster.kv_command("put a b")),
-        4,
-        &["the node's certificate expired at"],
-    );
+    let mut put = certs.with_cert("client", "")(cluster.kv_command("put a b"));
+    ends_with(&mut put, EXIT_FAILURE, &["the node's certificate expired at"]);
 
     // Unlike the store's client, this one never reconnects, so the reply must come over the original connection.
     let reply = open_client.ask(&Ask::Status, Instant::now() + WAIT_LIMIT);
@@ -263,9 +256,12 @@ fn openssl_timestamp(seconds: u64) -> String {
 
     let months = (1970..2100).flat_map(|year| (1..=12).map(move |month| (year, month)));
     let mut days = months.flat_map(|(year, month)| (1..=days_in_month(year, month)).map(move |day| (year, month, day)));
-    let (year, month, day) = days.nth((seconds / 86_400) as usize).unwrap();
+    let (year, month, day) = days.nth((seconds / SECONDS_PER_DAY) as usize).unwrap();
 
-    format!("{year}{month:02}{day:02}{:02}{:02}{:02}Z", seconds / 3600 % 24, seconds / 60 % 60, seconds % 60)
+    let hour = seconds / 3600 % 24;
+    let minute = seconds / 60 % 60;
+    let second = seconds % 60;
+    format!("{year}{month:02}{day:02}{hour:02}{minute:02}{second:02}Z")
 }
 
 #[needs("openssl")]
