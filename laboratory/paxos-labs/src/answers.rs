@@ -1,7 +1,8 @@
 //! Compiles the solutions and the wrong versions from the `labs` folder into the grader. Each one is written as if it
 //! were a student's answer.
 //!
-//! A wrong version is named after the mutant in `paxos-mutants` that has the same bug.
+//! A wrong version is named after the mutant (a protocol with one rule deliberately broken) in `paxos-mutants` that has
+//! the same bug, such as A1.
 
 #[path = "../labs/1-promise/solution.rs"]
 pub(crate) mod promise;

@@ -9,11 +9,12 @@ use crate::{
     LABS, Rules, Shown, Verdict, Version, answers, diagnostics::join_or, render::chosen_votes, search::ClusterSpec,
 };
 
-/// The wrong versions from earlier labs that the tests must catch, with the easy ones first.
+/// The wrong versions from earlier labs that the tests must catch, with the easy ones first. Each code names a bug in
+/// `paxos-mistakes`.
 const EARLIER_LAB_BUGS: [&str; 6] = ["M7", "A1", "A2", "M3b", "M2", "M9"];
 
-/// Wrong versions that are safe but prevent progress. Only an expectation can catch them, and the saved runs from
-/// earlier labs don't have any.
+/// Wrong versions that are safe but prevent progress. Only an `expect chosen` line can catch them, and the saved runs
+/// from earlier labs don't have one.
 static LIVENESS_BUGS: [Version; 2] = [
     liveness_bug(
         "P1",
@@ -38,48 +39,54 @@ const fn liveness_bug(name: &'static str, script: &'static str, rules: Rules) ->
 #[must_use]
 pub fn judge_tests(tests: &[&str]) -> Verdict {
     let mut parsed_tests = Vec::new();
-    for (number, test) in (1..).zip(tests) {
-        let test = match Test::parse(number, test) {
+    for (number, text) in (1..).zip(tests) {
+        let test = match Test::parse(number, text) {
             Ok(test) => test,
             Err(error) => return Verdict::without_run(&format!("test {number} is not a valid script: {error}"), ""),
         };
 
         let actual = test.chosen_values(&Rules::CORRECT);
-        if let Some(expected) = test.expected.as_ref().filter(|expected| **expected != actual) {
-            let format_values =
-                |values: &BTreeSet<char>| join_or(values.iter().map(|value| format!("`{value}`")), " and ", "nothing");
-            let [expected, actual] = [expected, &actual].map(format_values);
+        if let Some(expected) = &test.expected
+            && *expected != actual
+        {
+            let expected = format_values(expected);
+            let actual = format_values(&actual);
             let mistake = format!(
                 "test {number} expects {expected} to be chosen, but with the correct rules {actual} is chosen by then"
             );
-            return Verdict {
-                shown: Some(test.render(None)),
-                ..Verdict::without_run(&mistake, &describe_skipped_commands(&[test]))
-            };
+            let shown = Some(test.render(None));
+            return Verdict { shown, ..Verdict::without_run(&mistake, &describe_skipped_commands(&[test])) };
         }
+
         parsed_tests.push(test);
     }
 
     let (caught, missed): (Vec<&Version>, Vec<&Version>) =
         versions_to_catch().partition(|version| parsed_tests.iter().any(|test| test.fails(&version.rules)));
-    let names = join_or(caught.iter().map(|version| version.mistake.name), ", ", "none");
+    let caught_names = join_or(caught.iter().map(|version| version.mistake.name), ", ", "none");
     let summary =
-        format!("Your tests catch {} of {} buggy versions: {names}.", caught.len(), versions_to_catch().count());
-    let Some(missed) = missed.first() else { return Verdict { consequence: summary, ..Verdict::default() } };
+        format!("Your tests catch {} of {} buggy versions: {caught_names}.", caught.len(), versions_to_catch().count());
+
+    let Some(first_missed) = missed.first() else { return Verdict { consequence: summary, ..Verdict::default() } };
 
     // Explain the first missed version. A test that makes it violate any invariant has almost caught it.
-    let (rule, _) = missed.mistake.explanation();
-    let mistake = format!("no test catches {}: {rule}", missed.mistake.name);
+    let (broken_rule, _) = first_missed.mistake.explanation();
+    let mistake = format!("no test catches {}: {broken_rule}", first_missed.mistake.name);
     let near_miss = parsed_tests
         .iter()
-        .find_map(|test| Some((test, *test.violated_invariants(&missed.rules, &Invariant::ALL).first()?)));
+        .find_map(|test| Some((test, *test.violated_invariants(&first_missed.rules, &Invariant::ALL).first()?)));
     let hint = near_miss.map_or_else(String::new, |(Test { number, .. }, invariant)| {
-        format!(" With {}, test {number} violates {}, {UNFINISHED_MESSAGE}", missed.mistake.name, invariant.name())
+        format!(" With {}, test {number} violates {}, {EXTEND_TEST_HINT}", first_missed.mistake.name, invariant.name())
     });
 
-    let shown = near_miss.map(|(test, _)| test).or(parsed_tests.last()).map(|test| test.render(Some(missed)));
+    let shown = near_miss.map(|(test, _)| test).or(parsed_tests.last()).map(|test| test.render(Some(first_missed)));
     let consequence = format!("{summary}{hint}\n{}", describe_skipped_commands(&parsed_tests));
     Verdict { shown, ..Verdict::without_run(&mistake, consequence.trim_end()) }
+}
+
+/// Formats a set of values for use in a sentence.
+fn format_values(values: &BTreeSet<char>) -> String {
+    join_or(values.iter().map(|value| format!("`{value}`")), " and ", "nothing")
 }
 
 /// Returns a sentence that lists the commands that can never be executed, or an empty string if there are none.
@@ -88,7 +95,6 @@ fn describe_skipped_commands(tests: &[Test]) -> String {
     if commands.is_empty() { String::new() } else { format!("{SKIPPED_MESSAGE}{}.", commands.join(", ")) }
 }
 
-/// Returns the wrong versions that the tests must catch.
 fn versions_to_catch() -> impl Iterator<Item = &'static Version> {
     let find_version =
         |name: &&str| LABS.iter().flat_map(|lab| lab.wrong).find(|version| version.mistake.name == *name);
@@ -107,8 +113,8 @@ struct Test {
 
 impl Test {
     /// Parses a test. Errors number its lines from 1, so if the text starts with a line break, line 1 is empty.
-    fn parse(number: usize, test: &str) -> Result<Self, ScriptError> {
-        let mut lines: Vec<&str> = test.trim_end().lines().collect();
+    fn parse(number: usize, source: &str) -> Result<Self, ScriptError> {
+        let mut lines: Vec<&str> = source.trim_end().lines().collect();
         let expected = lines.last().and_then(|line| parse_expectation(line));
         if expected.is_some() {
             lines.pop();
@@ -126,6 +132,7 @@ impl Test {
         let text = format!("{header}{}\n# the end\n", lines.join("\n"));
         let script = Script::parse(&text)
             .map_err(|error| ScriptError { line: error.line.saturating_sub(header_lines), what: error.what })?;
+
         Ok(Self { number, script, line_count: text.lines().count(), expected })
     }
 
@@ -150,18 +157,15 @@ impl Test {
     fn violated_invariants(&self, rules: &'static Rules, invariants: &[Invariant]) -> Vec<Invariant> {
         let replayed =
             self.runnable_script(rules).replay_judged(ClusterSpec::TWO_PROPOSERS.world(rules), invariants, &mut ());
-        replayed.map_or_else(
-            |_| Vec::new(),
-            |replayed| replayed.violated.into_iter().map(|(invariant, _)| invariant).collect(),
-        )
+        let Ok(replayed) = replayed else { return Vec::new() };
+        replayed.violated.into_iter().map(|(invariant, _)| invariant).collect()
     }
 
     /// Returns the values that are chosen after the last command, before the remaining messages are delivered.
     fn chosen_values(&self, rules: &'static Rules) -> BTreeSet<char> {
         let replayed = self.script_until_expectation(rules).replay(ClusterSpec::TWO_PROPOSERS.world(rules), &mut ());
-        replayed
-            .map(|replayed| chosen_votes(&replayed.world).iter().map(|vote| vote.value).collect())
-            .unwrap_or_default()
+        let Ok(replayed) = replayed else { return BTreeSet::new() };
+        chosen_votes(&replayed.world).iter().map(|vote| vote.value).collect()
     }
 
     /// Lists the commands that can't be executed with the correct rules or with any wrong version.
@@ -169,7 +173,9 @@ impl Test {
         let all_rules = std::iter::once(&Rules::CORRECT).chain(versions_to_catch().map(|version| &version.rules));
         let scripts: Vec<Script> = all_rules.map(|rules| self.runnable_script(rules)).collect();
 
-        let is_impossible = |command: &&str| scripts.iter().all(|script| !script.texts().1.contains(command));
+        let possible_commands: Vec<&str> = scripts.iter().map(Script::texts).flat_map(|(_, lines)| lines).collect();
+        let is_impossible = |command: &&str| !possible_commands.contains(command);
+
         let (_, commands) = self.script.texts();
         commands
             .into_iter()
@@ -185,7 +191,9 @@ impl Test {
             Some(version) => self.runnable_script(&version.rules),
             None => self.script_until_expectation(&Rules::CORRECT),
         };
-        let commands = script.texts().1.join("\n") + "\n";
+
+        let (_, command_lines) = script.texts();
+        let commands = command_lines.join("\n") + "\n";
         Shown::for_test(self.number, ClusterSpec::TWO_PROPOSERS, &commands, version)
     }
 }
@@ -199,6 +207,6 @@ fn parse_expectation(line: &str) -> Option<BTreeSet<char>> {
     }
 }
 
-const UNFINISHED_MESSAGE: &str = "but no wrong value has been chosen or learned yet. Extend that test until one is.";
+const EXTEND_TEST_HINT: &str = "but no wrong value has been chosen or learned yet. Extend that test until one is.";
 const SKIPPED_MESSAGE: &str = "These commands were skipped, because they can't be carried out with the correct rules \
                                or with any buggy version: ";

@@ -1,7 +1,5 @@
 //! Lab 3: which value a proposer may propose. This module defines the rule's type, its checks and its test cases.
 
-use std::iter::successors;
-
 use paxos_process::NodeId;
 
 pub use crate::types::Vote;
@@ -32,20 +30,20 @@ pub(crate) fn find_fault(
     own_value: char,
     proposed: char,
 ) -> Option<String> {
-    let Some(Vote { ballot: top_ballot, value }) = reports.iter().max_by_key(|vote| vote.ballot) else {
+    let Some(Vote { ballot: highest_ballot, value }) = reports.iter().max_by_key(|vote| vote.ballot) else {
         let reason = "although no vote was reported and its client had asked for";
         return (proposed != own_value)
             .then(|| format!("{node} proposed `{proposed}` in {ballot}, {reason} `{own_value}`"));
     };
 
     // If a node has reused a ballot, two votes can have the highest ballot. Either value is then correct.
-    if reports.iter().any(|vote| vote.ballot == *top_ballot && vote.value == proposed) {
+    if reports.iter().any(|vote| vote.ballot == *highest_ballot && vote.value == proposed) {
         return None;
     }
 
-    let has_one_ballot = reports.iter().all(|vote| vote.ballot == *top_ballot);
+    let has_one_ballot = reports.iter().all(|vote| vote.ballot == *highest_ballot);
     let reason = if has_one_ballot { "a promise had reported a vote" } else { "the highest-ballot vote reported was" };
-    Some(format!("{node} proposed `{proposed}` in {ballot}, although {reason} for `{value}` in {top_ballot}"))
+    Some(format!("{node} proposed `{proposed}` in {ballot}, although {reason} for `{value}` in {highest_ballot}"))
 }
 
 /// Tests the rule on every short list of votes, and on some long random lists.
@@ -53,8 +51,8 @@ pub(crate) fn run_cases(choose: Choose, results: &mut CaseResults) {
     let ballots = [(1, 1), (1, 2), (2, 1), (5, 3)].map(|(round, node)| Ballot { round, node: NodeId(node) });
 
     // A ballot has only one value, so each assignment of values to ballots is a separate history. An assignment is
-    // encoded as four digits in base 3.
-    for assignment in 0..81_usize {
+    // encoded as one base-3 digit per ballot.
+    for assignment in 0..3_usize.pow(ballots.len() as u32) {
         let value_at = |index: usize| ['a', 'b', 'x'][assignment / 3_usize.pow(index as u32) % 3];
         let vote_at = |index: usize| Vote { ballot: ballots[index], value: value_at(index) };
         for indices in short_index_lists(ballots.len()) {
@@ -63,24 +61,25 @@ pub(crate) fn run_cases(choose: Choose, results: &mut CaseResults) {
         }
     }
 
-    let ballots = [&ballots[..3], &large_cases::BALLOTS].concat();
+    let all_ballots = [&ballots[..3], &large_cases::BALLOTS].concat();
     for (length, mut rng) in SeededRng::for_lengths(60) {
-        let values: Vec<char> = ballots.iter().map(|_| rng.pick(&['a', 'b', 'x', 'y'])).collect();
+        let values: Vec<char> = all_ballots.iter().map(|_| rng.pick(&['a', 'b', 'x', 'y'])).collect();
 
         // Exactly one vote has the highest ballot, and it can be anywhere in the list.
-        let top_index = 1 + rng.below(ballots.len() - 1);
-        let mut indices: Vec<usize> = (0..=rng.below(length.min(20))).map(|_| rng.below(top_index)).collect();
-        indices.insert(rng.below(indices.len() + 1), top_index);
+        let highest_index = 1 + rng.below(all_ballots.len() - 1);
+        let mut indices: Vec<usize> = (0..=rng.below(length.min(20))).map(|_| rng.below(highest_index)).collect();
+        indices.insert(rng.below(indices.len() + 1), highest_index);
 
         let reports: Vec<Vote> =
-            indices.iter().map(|index| Vote { ballot: ballots[*index], value: values[*index] }).collect();
+            indices.iter().map(|index| Vote { ballot: all_ballots[*index], value: values[*index] }).collect();
         test_reports(choose, &reports, results);
     }
 }
 
 /// Tests the rule on one list of reported votes.
 fn test_reports(choose: Choose, reports: &[Vote], results: &mut CaseResults) {
-    let ballot = large_cases::ballot(reports.iter().map(|vote| vote.ballot.round).fold(5, u64::max) + 1, 1);
+    let highest_round = reports.iter().map(|vote| vote.ballot.round).fold(5, u64::max);
+    let ballot = large_cases::ballot(highest_round + 1, 1);
 
     // The proposer's own value may be among the reported ones (`a`) or not (`c`).
     for own_value in ['a', 'c'] {
@@ -95,9 +94,13 @@ fn test_reports(choose: Choose, reports: &[Vote], results: &mut CaseResults) {
 
 /// Returns every list of at most three indices below `limit`, shortest first.
 fn short_index_lists(limit: usize) -> Vec<Vec<usize>> {
-    let extensions = |list: &Vec<usize>| (0..limit).map(|index| [&list[..], &[index]].concat()).collect::<Vec<_>>();
-    successors(Some(vec![Vec::new()]), |lists| Some(lists.iter().flat_map(extensions).collect()))
-        .take(4)
-        .flatten()
-        .collect()
+    let mut all_lists = vec![Vec::new()];
+    let mut longest_lists: Vec<Vec<usize>> = vec![Vec::new()];
+
+    for _ in 0..3 {
+        let extensions = |list: &Vec<usize>| (0..limit).map(|index| [&list[..], &[index]].concat()).collect::<Vec<_>>();
+        longest_lists = longest_lists.iter().flat_map(extensions).collect();
+        all_lists.extend_from_slice(&longest_lists);
+    }
+    all_lists
 }

@@ -16,7 +16,8 @@ pub(crate) struct NodeConfig {
     pub(crate) options: Constant<Options>,
 }
 
-/// Variations that Paxos allows, but that only scenarios need. `paxos-basic` doesn't have these options.
+/// Variations that Paxos allows, but that only the runs built in `scenario.rs` need. `paxos-basic` doesn't have these
+/// options.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Options {
     /// The rounds that each proposer uses first, in order, skipping the numbers in between. In a script,
@@ -53,30 +54,34 @@ impl Options {
         }
     }
 
-    /// Rewrites the ballots in `commands` for proposers that don't skip rounds.
+    /// Rewrites the ballots in `commands` for proposers that don't skip rounds: the nth entry of `rounds` becomes round
+    /// n.
     pub(crate) fn renumber_rounds(self, commands: &str) -> String {
-        let renumber = |text: String, (number, round)| text.replace(&format!(" b{round}."), &format!(" b{number}."));
-        (1..).zip(self.rounds).fold(commands.to_owned(), renumber)
+        let mut text = commands.to_owned();
+        for (number, round) in (1..).zip(self.rounds) {
+            text = text.replace(&format!(" b{round}."), &format!(" b{number}."));
+        }
+        text
     }
 }
 
 /// Wraps a value that is the same in every state of a cluster, such as a rule. Comparing and hashing states ignores it.
 #[derive(Clone, Copy)]
-pub(crate) struct Constant<F>(pub(crate) F);
+pub(crate) struct Constant<T>(pub(crate) T);
 
-impl<F> PartialEq for Constant<F> {
+impl<T> PartialEq for Constant<T> {
     fn eq(&self, _: &Self) -> bool {
         true
     }
 }
 
-impl<F> Eq for Constant<F> {}
+impl<T> Eq for Constant<T> {}
 
-impl<F> Hash for Constant<F> {
+impl<T> Hash for Constant<T> {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
-impl<F> fmt::Debug for Constant<F> {
+impl<T> fmt::Debug for Constant<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("rule")
     }

@@ -44,7 +44,7 @@ pub(crate) fn describe_event(node: NodeId, event: &Event) -> String {
 /// Compares the `actual` outcome of an event with the solution's `expected` one, and explains any difference.
 /// `event_text` describes the event, and `before` is the node's previous state.
 pub(crate) fn find_faults(event_text: &str, before: &Parts, actual: &Outcome, expected: &Outcome) -> Faults<Outcome> {
-    if (&actual.parts, &actual.out) == (&expected.parts, &expected.out) {
+    if actual.parts == expected.parts && actual.out == expected.out {
         return Vec::new();
     }
 

@@ -1,9 +1,10 @@
 //! Works out what a student's rule did wrong, and formats the explanation.
 //!
 //! While a run is being recorded, every call to a rule is checked, and each mistake is stored as a [`Fault`].
-//! [`find_root_cause`] then replays the run with some of the faults corrected, to find the one that makes it fail. This
-//! file also collects the results of the test cases, and tracks the current case so that a panic or a hang can be
-//! reported.
+//! [`find_root_cause`] then replays the run with some of the faults corrected, to find the one that makes it fail.
+//!
+//! This file also collects the results of the test cases, tracks the current case so that a panic or a hang can be
+//! reported, and formats votes, nodes and long texts for messages.
 
 use std::{
     cell::RefCell,
@@ -59,7 +60,7 @@ struct Recording {
     /// The faults so far, in order.
     faults: Vec<Fault>,
     /// If set, only these faults take effect. Any other fault is replaced by the correct behaviour.
-    allowed: Option<Vec<Fault>>,
+    allowed_faults: Option<Vec<Fault>>,
     /// The calls that a node has made to its roles in the current step, such as `learner.learn(a)`.
     role_calls: Vec<String>,
 }
@@ -105,7 +106,8 @@ pub(crate) fn join_or(items: impl Iterator<Item = impl ToString>, separator: &st
 
 /// Formats a set of nodes as `no node`, `n1`, `n1 and n2`, or `n1, n2 and n3`.
 pub(crate) fn format_node_set(nodes: NodeSet) -> String {
-    join_or(nodes.iter(), " and ", "no node").replacen(" and", ",", nodes.len().saturating_sub(2))
+    let inner_separators = nodes.len().saturating_sub(2);
+    join_or(nodes.iter(), " and ", "no node").replacen(" and", ",", inner_separators)
 }
 
 /// Checks the `outcome` of a call to a rule, and returns it. If the run is being recorded, this stores the faults that
@@ -120,38 +122,41 @@ pub(crate) fn check_outcome<A>(
     }
 
     for (fault, fix) in find_faults(&outcome) {
-        let is_allowed = RECORDING.with_borrow_mut(|recording| {
-            let Recording { faults, allowed, .. } = recording.get_or_insert_default();
-            let is_allowed = allowed.as_ref().is_none_or(|allowed| allowed.contains(&fault));
-            if is_allowed {
-                faults.push(fault);
-            }
-            is_allowed
-        });
-        if !is_allowed {
+        if !record_if_allowed(fault) {
             fix(&mut outcome, expected());
         }
     }
     outcome
 }
 
-/// Whether the current run is being recorded.
+/// Records `fault` and returns true, unless the recording says that it must be corrected.
+fn record_if_allowed(fault: Fault) -> bool {
+    RECORDING.with_borrow_mut(|recording| {
+        let Recording { faults, allowed_faults, .. } = recording.get_or_insert_default();
+        let is_allowed = allowed_faults.as_ref().is_none_or(|faults| faults.contains(&fault));
+        if is_allowed {
+            faults.push(fault);
+        }
+        is_allowed
+    })
+}
+
 pub(crate) fn is_recording() -> bool {
     RECORDING.with_borrow(Option::is_some)
 }
 
 /// Calls `run`, then discards whatever it added to the recording.
 pub(crate) fn without_recording<T>(run: impl FnOnce() -> T) -> T {
-    let saved = RECORDING.with_borrow(Clone::clone);
+    let saved_recording = RECORDING.with_borrow(Clone::clone);
     let result = run();
-    RECORDING.set(saved);
+    RECORDING.set(saved_recording);
     result
 }
 
-/// Calls `run` and returns its result, together with the faults that occurred. If `allowed` is given, all other faults
-/// are corrected as they occur.
-pub(crate) fn record_faults<T>(allowed: Option<Vec<Fault>>, run: impl FnOnce() -> T) -> (T, Vec<Fault>) {
-    RECORDING.set(Some(Recording { allowed, ..Recording::default() }));
+/// Calls `run` and returns its result, together with the faults that occurred. If `allowed_faults` is given, all other
+/// faults are corrected as they occur.
+pub(crate) fn record_faults<T>(allowed_faults: Option<Vec<Fault>>, run: impl FnOnce() -> T) -> (T, Vec<Fault>) {
+    RECORDING.set(Some(Recording { allowed_faults, ..Recording::default() }));
     let result = run();
     (result, RECORDING.take().unwrap_or_default().faults)
 }
@@ -162,18 +167,19 @@ pub(crate) fn record_faults<T>(allowed: Option<Vec<Fault>>, run: impl FnOnce() -
 /// the last, and the first fault that remains is the cause.
 pub(crate) fn find_root_cause(fails: impl Fn() -> bool) -> Option<Fault> {
     let (_, faults) = record_faults(None, &fails);
-    let mut necessary = deduplicate(faults.iter());
+    let mut necessary_faults = deduplicate(faults.iter());
     let latest_first = deduplicate(faults.iter().rev());
 
     let group_size = latest_first.len().div_ceil(MAX_REPLAYS).max(1);
     for group in latest_first.chunks(group_size) {
-        let remaining: Vec<Fault> = necessary.iter().filter(|fault| !group.contains(fault)).cloned().collect();
-        let (still_fails, _) = record_faults(Some(remaining.clone()), &fails);
+        let remaining_faults: Vec<Fault> =
+            necessary_faults.iter().filter(|fault| !group.contains(fault)).cloned().collect();
+        let (still_fails, _) = record_faults(Some(remaining_faults.clone()), &fails);
         if still_fails {
-            necessary = remaining;
+            necessary_faults = remaining_faults;
         }
     }
-    necessary.into_iter().next()
+    necessary_faults.into_iter().next()
 }
 
 /// The maximum number of replays that [`find_root_cause`] uses to eliminate faults. A long run can contain thousands of
@@ -265,6 +271,7 @@ impl CaseResults {
     ) {
         set_current_case(describe);
         let outcome = call_rule();
+
         let mut hasher = DefaultHasher::new();
         outcome.hash(&mut hasher);
         self.outcome_hashes.push(hasher.finish());
@@ -272,6 +279,7 @@ impl CaseResults {
         let had_fault = self.first_fault.is_some();
         let was_nondeterministic = self.is_nondeterministic;
         self.is_nondeterministic |= outcome != call_rule();
+
         if self.scenarios.len() < Self::MAX_CASES_WITH_SCENARIOS
             && let Some((fault, _)) = find_faults(&outcome).into_iter().next()
         {
@@ -282,6 +290,7 @@ impl CaseResults {
             }
         }
 
+        // Remember the input of the first fault, or of the first nondeterministic result.
         if self.first_fault.is_some() != had_fault || self.is_nondeterministic != was_nondeterministic {
             self.failing_input = CurrentCase::of_this_thread().description();
         }
@@ -292,15 +301,18 @@ impl CaseResults {
 /// necessary. Line breaks become spaces.
 pub(crate) fn shorten_to_rows(text: &str, rows: usize) -> String {
     let chars: Vec<char> = text.chars().map(|c| if c == '\n' { ' ' } else { c }).collect();
-    let half = rows * SCREEN_COLUMNS / 2 - 2;
     if chars.len() < rows * SCREEN_COLUMNS {
         return chars.into_iter().collect();
     }
 
     // Keep both ends, without the words that the cuts may have split.
-    let [head, tail] = [&chars[..half], &chars[chars.len() - half..]].map(String::from_iter);
+    let half = rows * SCREEN_COLUMNS / 2 - 2; // leaves room for the ellipsis
+    let head = String::from_iter(&chars[..half]);
+    let tail = String::from_iter(&chars[chars.len() - half..]);
+
     let head = head.rsplit_once(' ').map_or(head.as_str(), |(words, _)| words);
-    format!("{head} … {}", tail.split_once(' ').map_or(tail.as_str(), |(_, words)| words))
+    let tail = tail.split_once(' ').map_or(tail.as_str(), |(_, words)| words);
+    format!("{head} … {tail}")
 }
 
 /// The assumed width of the student's terminal.

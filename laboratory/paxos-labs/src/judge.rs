@@ -1,5 +1,8 @@
-//! Grades a student's rule for labs 1 to 5. It runs the test cases and the searches, and picks the run that best shows
-//! the student what went wrong.
+//! Grades a student's rule for labs 1 to 5. It runs the test cases and the model checker searches, and picks the run
+//! that best shows the student what went wrong.
+//!
+//! A lab's *target invariant* is the one that its bugs eventually violate. Violating another one is only an early
+//! *symptom*.
 
 use paxos_sim::{
     Invariant::{self, DurableBeforeVote},
@@ -52,26 +55,24 @@ pub fn judge(lab: &Lab, rules: &'static Rules, max_states: usize) -> Verdict {
 
     // Look for a run that violates an invariant or, failing that, for one that gets stuck.
     let (counterexample, states) = find_best_counterexample(lab, rules, max_states);
-    let mut shown = match counterexample {
+    let mut rendered_run = match counterexample {
         Some(counterexample) if counterexample.invariant == lab.target_invariant => {
-            Some(explain(lab, rules, &counterexample))
+            Some(explain_counterexample(lab, rules, &counterexample))
         }
         // The search found only an early symptom. Prefer a scenario that shows the eventual harm.
         Some(counterexample) => match ScenarioRun::find_best(lab, rules, &results) {
             Some(run) if run.invariant == Some(lab.target_invariant) => run.render(lab, rules),
-            _ => Some(explain(lab, rules, &counterexample)),
+            _ => Some(explain_counterexample(lab, rules, &counterexample)),
         },
-        None => find_stuck_run(lab.clusters[0], rules).map(|run| {
-            let fault = find_root_cause(|| run.reproduces(lab.clusters[0], rules));
-            let shown = Shown::new(lab, rules, (lab.clusters[0], &run.commands), None, fault);
-            Shown { consequence: run.consequence, ..shown }
-        }),
+        None => explain_stuck_run(lab, rules),
     };
 
     #[cfg(feature = "suite")]
-    if shown.is_none() && lab.name == "decide" {
+    if rendered_run.is_none() && lab.name == "decide" {
         match run_suite(rules) {
-            Some(Failure::Counterexample(counterexample)) => shown = Some(explain(lab, rules, &counterexample)),
+            Some(Failure::Counterexample(counterexample)) => {
+                rendered_run = Some(explain_counterexample(lab, rules, &counterexample))
+            }
             Some(Failure::WithoutRun(Fault { text, chapter }, consequence)) => {
                 return Verdict { chapter, ..Verdict::without_run(&text, consequence) };
             }
@@ -80,21 +81,23 @@ pub fn judge(lab: &Lab, rules: &'static Rules, max_states: usize) -> Verdict {
     }
 
     // As a last resort, build a run from a failed test case.
-    shown = shown.or_else(|| ScenarioRun::find_best(lab, rules, &results)?.render(lab, rules));
+    rendered_run = rendered_run.or_else(|| ScenarioRun::find_best(lab, rules, &results)?.render(lab, rules));
 
     // The test cases may have found a different fault first, so prefer the one that the run shows.
-    let Some(Fault { text, chapter }) = shown.as_ref().map(|shown| shown.fault.clone()).or(results.first_fault) else {
+    let Some(Fault { text, chapter }) = rendered_run.as_ref().map(|shown| shown.fault.clone()).or(results.first_fault)
+    else {
         return Verdict { states, ..Verdict::default() };
     };
 
-    let consequence = match &shown {
+    let consequence = match &rendered_run {
         Some(shown) => shown.consequence.clone(),
         None => format!("{} {NO_RUN_MESSAGE}", describe_trigger(&results.failing_input)),
     };
-    let equivalent_version = shown.as_ref().filter(|shown| shown.is_equal).and_then(|shown| shown.same_as);
+
+    let equivalent_version = rendered_run.as_ref().filter(|shown| shown.is_equal).and_then(|shown| shown.same_as);
     let diagnosis = equivalent_version.map_or("", |version| version.does);
     let mistake = Some(if diagnosis.is_empty() { text } else { append_diagnosis(&text, diagnosis) });
-    Verdict { mistake, consequence, chapter, shown, states }
+    Verdict { mistake, consequence, chapter, shown: rendered_run, states }
 }
 
 /// Grades a rule that returns different results for the same input. Such a rule's runs can't be replayed, but if it
@@ -159,21 +162,25 @@ impl ScenarioRun {
                 !matches!(run.ending, Ending::Stall(_)),
             );
             let skips_rounds = !run.cluster.options.rounds.is_empty();
-            (harm_rank, skips_rounds, run.cluster.nodes, run.commands.len())
+            (harm_rank, skips_rounds, run.cluster.node_count, run.commands.len())
         })
     }
 
     /// Plays those commands of `scenario` that are possible with `rules`. If the run violates an invariant, it is cut
     /// off there. Returns `None` if the run shows nothing wrong.
     fn play(lab: &Lab, rules: &'static Rules, scenario: &Scenario) -> Option<Self> {
-        let cluster = ClusterSpec::for_scenario(scenario.nodes, scenario.options());
+        let cluster = ClusterSpec::for_scenario(scenario.node_count, scenario.options());
         let parse = |commands: &str| Script::parse(&script_text(&cluster.header(), "", commands)).ok();
+
         let runnable = parse(&scenario.commands)?.corrected(cluster.world(rules));
-        let mut script = parse(&runnable.texts().1.split_last()?.1.join("\n"))?; // without the final `stabilize`
+        let (_, runnable_lines) = runnable.texts();
+        let (_final_stabilize, lines) = runnable_lines.split_last()?;
+        let mut script = parse(&lines.join("\n"))?;
 
         let (replayed, mut faults) = record_faults(None, || script.replay(cluster.world(rules), &mut ()));
         let Replayed { world, violated, .. } = replayed.ok()?;
         let worst_violation = violated.into_iter().min_by_key(|(invariant, _)| *invariant != lab.target_invariant);
+
         match (worst_violation, scenario.ending) {
             (Some((_, line)), _) => script = script.before(line + 1),
             (None, Ending::Stall(_)) if world.history().learned().is_empty() => {}
@@ -181,7 +188,8 @@ impl ScenarioRun {
             (None, Ending::Stall(_) | Ending::Violation) => return None,
         }
 
-        let commands = script.texts().1.join("\n") + "\n";
+        let (_, command_lines) = script.texts();
+        let commands = command_lines.join("\n") + "\n";
         let invariant = worst_violation.map(|(invariant, _)| invariant);
         Some(Self { cluster, commands, invariant, fault: faults.pop()?, ending: scenario.ending })
     }
@@ -189,7 +197,7 @@ impl ScenarioRun {
     fn render(self, lab: &Lab, rules: &'static Rules) -> Option<Shown> {
         let Self { cluster, commands, invariant, fault, ending } = self;
         if let Some(invariant) = invariant {
-            return Some(explain(lab, rules, &Counterexample { cluster, invariant, commands }));
+            return Some(explain_counterexample(lab, rules, &Counterexample { cluster, invariant, commands }));
         }
 
         let (Ending::Stall(consequence) | Ending::IncorrectCall(consequence)) = ending else { return None };
@@ -198,12 +206,20 @@ impl ScenarioRun {
     }
 }
 
+/// Looks for a run that makes no progress in the lab's first cluster, and renders it for the student.
+fn explain_stuck_run(lab: &Lab, rules: &'static Rules) -> Option<Shown> {
+    let cluster = lab.clusters[0];
+    let run = find_stuck_run(cluster, rules)?;
+
+    let fault = find_root_cause(|| run.reproduces(cluster, rules));
+    let shown = Shown::new(lab, rules, (cluster, &run.commands), None, fault);
+    Some(Shown { consequence: run.consequence, ..shown })
+}
+
 /// Finds the fault that causes a counterexample, and renders the run for the student.
-fn explain(
-    lab: &Lab,
-    rules: &'static Rules,
-    Counterexample { cluster, invariant, commands }: &Counterexample,
-) -> Shown {
+fn explain_counterexample(lab: &Lab, rules: &'static Rules, counterexample: &Counterexample) -> Shown {
+    let Counterexample { cluster, invariant, commands } = counterexample;
+
     // Add a final sync, so that a vote that is still waiting for one counts too.
     let synced_script = script_text(&cluster.header(), "", &format!("{commands}sync\n"));
     let fault = find_root_cause(|| replay_stored_run(*cluster, rules, &synced_script, *invariant).is_some());
@@ -213,13 +229,14 @@ fn explain(
 /// Searches for a shortest run that violates the lab's target invariant, and falls back on a run that violates another
 /// invariant. Also returns the number of states explored.
 fn find_best_counterexample(lab: &Lab, rules: &'static Rules, max_states: usize) -> (Option<Counterexample>, usize) {
-    // A mutant's stored run is a shortest one, so it is also a shortest one for any equivalent rule.
-    let hashes = lab.run_cases(rules).outcome_hashes;
-    let equivalent_version = lab.wrong.iter().find(|version| lab.run_cases(&version.rules).outcome_hashes == hashes);
-    let replay_mutant_run = |cluster: &ClusterSpec| {
+    // A known bug's stored run is a shortest one, so it is also a shortest one for any equivalent rule.
+    let student_hashes = lab.run_cases(rules).outcome_hashes;
+    let equivalent_version =
+        lab.wrong.iter().find(|version| lab.run_cases(&version.rules).outcome_hashes == student_hashes);
+    let replay_known_bug_run = |cluster: &ClusterSpec| {
         replay_stored_run(*cluster, rules, equivalent_version?.mistake.script, lab.target_invariant)
     };
-    if let Some(counterexample) = lab.clusters.iter().find_map(replay_mutant_run) {
+    if let Some(counterexample) = lab.clusters.iter().find_map(replay_known_bug_run) {
         return (Some(counterexample), 0);
     }
 
@@ -232,9 +249,9 @@ fn find_best_counterexample(lab: &Lab, rules: &'static Rules, max_states: usize)
     let mut states = 0;
     let mut remaining_clusters = lab.clusters;
     for &cluster in lab.clusters {
-        let (counterexample, explored) = find_counterexample(cluster, rules, &Invariant::ALL, max_states);
+        let (counterexample, explored_states) = find_counterexample(cluster, rules, &Invariant::ALL, max_states);
         symptom = counterexample;
-        states += explored;
+        states += explored_states;
         if symptom.is_some() {
             break;
         }
@@ -259,9 +276,10 @@ fn find_best_counterexample(lab: &Lab, rules: &'static Rules, max_states: usize)
     }
 
     // Search again for the target invariant alone, skipping the clusters in which no invariant was violated.
-    let counterexample = remaining_clusters
-        .iter()
-        .find_map(|cluster| find_counterexample(*cluster, rules, &[lab.target_invariant], max_states).0);
+    let counterexample = remaining_clusters.iter().find_map(|cluster| {
+        let (violation, _) = find_counterexample(*cluster, rules, &[lab.target_invariant], max_states);
+        violation
+    });
     (counterexample.or(symptom), states)
 }
 

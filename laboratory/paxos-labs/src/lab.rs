@@ -1,5 +1,8 @@
 //! The table of labs 1 to 5. Each entry lists the lab's solution, the known wrong versions of its rule, and the
 //! clusters to search.
+//!
+//! A code such as A1 or M3b names both a bug in `paxos-mistakes` and the *mutant* that has it: a version of the real
+//! protocol with that rule deliberately broken.
 
 use paxos_mistakes::Mistake;
 use paxos_sim::Invariant::{self, Agreement, OneValuePerBallot, OnlyChosenIsLearned};
@@ -15,7 +18,6 @@ pub struct Lab {
     pub solution: Rules,
     /// The known wrong versions of the rule.
     pub wrong: &'static [Version],
-    /// Runs the lab's test cases.
     pub(crate) test_cases: fn(&'static Rules, &mut CaseResults),
     /// The clusters to search, in order.
     pub(crate) clusters: &'static [ClusterSpec],
@@ -30,7 +32,6 @@ impl Lab {
     /// The maximum number of states that each search explores when grading a student's answer.
     pub const STATES: usize = 300_000;
 
-    /// Runs this lab's test cases against `rules`.
     pub(crate) fn run_cases(&self, rules: &'static Rules) -> CaseResults {
         let mut results = CaseResults::default();
         (self.test_cases)(rules, &mut results);
@@ -59,7 +60,7 @@ const CORRECT: Rules = Rules::CORRECT;
 /// Creates a [`Version`] from the bug's name, [`Version::is_same`], the rule to replace, and optionally
 /// [`Version::does`].
 macro_rules! version {
-    ($name:ident, $is_same:literal, $rule:ident: $function:path $(, $does:literal)?) => {
+    ($name:ident, matches_mutant: $is_same:literal, $rule:ident: $function:path $(, $does:literal)?) => {
         Version {
             mistake: paxos_mistakes::$name,
             rules: Rules { $rule: $function, ..CORRECT },
@@ -75,8 +76,8 @@ pub static LABS: &[Lab] = &[
         name: "promise",
         solution: Rules { prepare: answers::promise::prepare, ..CORRECT },
         wrong: &[
-            version!(A1, true, prepare: answers::promise_a1::prepare),
-            version!(M4, true, prepare: answers::promise_m4::prepare),
+            version!(A1, matches_mutant: true, prepare: answers::promise_a1::prepare),
+            version!(M4, matches_mutant: true, prepare: answers::promise_m4::prepare),
         ],
         test_cases: |rules, results| promise::run_cases(rules.prepare, results),
         clusters: &[ClusterSpec::TWO_PROPOSERS, ClusterSpec::WITH_RETRY],
@@ -87,9 +88,9 @@ pub static LABS: &[Lab] = &[
         name: "vote",
         solution: Rules { accept: answers::vote::accept, ..CORRECT },
         wrong: &[
-            version!(A2, true, accept: answers::vote_a2::accept),
-            version!(M2, true, accept: answers::vote_m2::accept),
-            version!(M1, false, accept: answers::vote_m1::accept),
+            version!(A2, matches_mutant: true, accept: answers::vote_a2::accept),
+            version!(M2, matches_mutant: true, accept: answers::vote_m2::accept),
+            version!(M1, matches_mutant: false, accept: answers::vote_m1::accept),
         ],
         test_cases: |rules, results| vote::run_cases(rules.accept, results),
         clusters: &[ClusterSpec::TWO_PROPOSERS, ClusterSpec::WITH_RETRY, ClusterSpec::WITH_CRASH],
@@ -103,10 +104,16 @@ pub static LABS: &[Lab] = &[
         name: "choose",
         solution: Rules { choose: answers::choose::choose, ..CORRECT },
         wrong: &[
-            version!(M3, true, choose: answers::choose_m3::choose, "it took the most frequent value"),
-            version!(M3b, true, choose: answers::choose_m3b::choose),
-            version!(M3c, true, choose: answers::choose_m3c::choose, "it took the value that was reported last"),
-            version!(M3d, true, choose: answers::choose_m3d::choose, "it took the value of the lowest ballot"),
+            version!(M3, matches_mutant: true, choose: answers::choose_m3::choose, "it took the most frequent value"),
+            version!(M3b, matches_mutant: true, choose: answers::choose_m3b::choose),
+            version!(
+                M3c, matches_mutant: true, choose: answers::choose_m3c::choose,
+                "it took the value that was reported last"
+            ),
+            version!(
+                M3d, matches_mutant: true, choose: answers::choose_m3d::choose,
+                "it took the value of the lowest ballot"
+            ),
         ],
         test_cases: |rules, results| choose::run_cases(rules.choose, results),
         clusters: &[ClusterSpec::TWO_PROPOSERS, ClusterSpec::WITH_RETRY],
@@ -121,11 +128,14 @@ pub static LABS: &[Lab] = &[
         name: "count",
         solution: Rules { count: answers::count::count, ..CORRECT },
         wrong: &[
-            version!(M7, true, count: answers::count_m7::count, "it treated one vote as enough"),
-            version!(M8, true, count: answers::count_m8::count),
-            version!(M9, true, count: answers::count_m9::count),
-            version!(M10, false, count: answers::count_m10::count, "it took half the nodes, rounded down, as enough"),
-            version!(M10b, false, count: answers::count_m10b::count),
+            version!(M7, matches_mutant: true, count: answers::count_m7::count, "it treated one vote as enough"),
+            version!(M8, matches_mutant: true, count: answers::count_m8::count),
+            version!(M9, matches_mutant: true, count: answers::count_m9::count),
+            version!(
+                M10, matches_mutant: false, count: answers::count_m10::count,
+                "it took half the nodes, rounded down, as enough"
+            ),
+            version!(M10b, matches_mutant: false, count: answers::count_m10b::count),
         ],
         test_cases: |rules, results| count::run_cases(rules.count, results),
         clusters: &[
@@ -140,7 +150,7 @@ pub static LABS: &[Lab] = &[
     Lab {
         name: "decide",
         solution: Rules { step: answers::decide::step, replay: answers::decide::replay, ..CORRECT },
-        wrong: &[version!(M6b, false, replay: answers::decide_m6b::replay)],
+        wrong: &[version!(M6b, matches_mutant: false, replay: answers::decide_m6b::replay)],
         test_cases: node_cases::run_cases,
         clusters: &[ClusterSpec::TWO_PROPOSERS, ClusterSpec::WITH_RETRY, ClusterSpec::WITH_CRASH],
         target_invariant: Agreement,

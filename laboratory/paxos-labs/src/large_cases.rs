@@ -44,8 +44,10 @@ impl SeededRng {
 
     /// Returns a number below `limit`, which must not be 0.
     pub(crate) const fn below(&mut self, limit: usize) -> usize {
+        // Advance a linear congruential generator, then mix its state, whose low bits are predictable.
         self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-        ((self.0 ^ self.0 >> 29).wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 33) as usize % limit
+        let mixed = (self.0 ^ (self.0 >> 29)).wrapping_mul(0x9E37_79B9_7F4A_7C15);
+        (mixed >> 33) as usize % limit
     }
 
     /// Picks one of `items` at random.

@@ -40,18 +40,19 @@ impl Node {
     /// Runs `handle` with both this node's rules and the correct ones, and records any difference as a fault.
     /// `event_text` describes what is being handled. Returns the effects.
     fn handle_and_check(&mut self, event_text: &str, handle: impl Fn(&Rules, &mut Parts, &mut Effects)) -> Effects {
-        let before = self.parts.clone();
-        let outcome_with = |rules: &Rules| {
-            let mut parts = before.clone();
+        let parts_before = self.parts.clone();
+        let outcome_with_rules = |rules: &Rules| {
+            let mut parts = parts_before.clone();
             let mut out = Effects::new();
             take_role_calls(); // discard the calls from earlier steps
             handle(rules, &mut parts, &mut out);
             Outcome { parts, out, calls: take_role_calls() }
         };
 
-        let expected = without_recording(|| outcome_with(&Rules::CORRECT));
-        let compare = |actual: &Outcome| find_faults(event_text, &before, actual, &expected);
-        let Outcome { parts, out, .. } = check_outcome(outcome_with(self.rules.0), || expected.clone(), compare);
+        let expected = without_recording(|| outcome_with_rules(&Rules::CORRECT));
+        let compare_with_expected = |actual: &Outcome| find_faults(event_text, &parts_before, actual, &expected);
+        let Outcome { parts, out, .. } =
+            check_outcome(outcome_with_rules(self.rules.0), || expected.clone(), compare_with_expected);
         self.parts = parts;
         out
     }
@@ -93,7 +94,6 @@ impl Process for Node {
     }
 }
 
-/// Appends the effects of one step to those already in `out`.
 fn append_effects(out: &mut Effects, mut effects: Effects) {
     out.sends.append(&mut effects.sends);
     out.records.append(&mut effects.records);
@@ -102,6 +102,7 @@ fn append_effects(out: &mut Effects, mut effects: Effects) {
     out.outputs.append(&mut effects.outputs);
 }
 
+/// Tells the simulator what this node's messages, outputs and state mean, so that it can check the invariants.
 impl Observed for Node {
     type Decree = char;
 

@@ -47,20 +47,14 @@ pub(crate) fn run_cases(rules: &'static Rules, results: &mut CaseResults) {
     for record in records.iter().map(Option::as_ref) {
         for event_list in &event_lists {
             let run = || {
-                let mut node = Node::new(rules, NodeId(1), 3, Options::NONE);
-                let mut out = Effects::new();
-                if let Some(record) = record {
-                    node.replay(record.clone());
-                }
-                for event in event_list {
-                    node.step((*event).clone(), &mut out);
-                }
+                let (node, out) = run_node(rules, record, event_list);
                 format!("{node:?} {out:?}")
             };
             results.run_case(|| describe_case(record, event_list), run, |_| Vec::new(), |_| Vec::new());
         }
     }
 
+    // Rounds 2 to 12, followed by n1's large ballots from round 256 on.
     let later_ballots =
         (2..=12).map(|round| large_cases::ballot(round, 1)).chain(large_cases::BALLOTS[5..].iter().copied());
     for ballot in later_ballots {
@@ -70,26 +64,35 @@ pub(crate) fn run_cases(rules: &'static Rules, results: &mut CaseResults) {
     }
 }
 
+/// Starts n1 with `record` on its disk and passes it `events`. Returns the node and all its effects.
+fn run_node(rules: &'static Rules, record: Option<&Record>, events: &[&Event]) -> (Node, Effects) {
+    let mut node = Node::new(rules, NodeId(1), 3, Options::NONE);
+    if let Some(record) = record {
+        node.replay(record.clone());
+    }
+
+    let mut out = Effects::new();
+    for event in events {
+        node.step((*event).clone(), &mut out);
+    }
+    (node, out)
+}
+
 /// Checks what every correct node must do with the ballot and value of `vote`, however it connects its parts. The
 /// searches only cover the first rounds and two values.
 fn check_requirements(rules: &'static Rules, vote: &Vote, results: &mut CaseResults) {
     let Vote { ballot, value } = *vote;
     let from_n2 = |message| Event::Receive { from: NodeId(2), message };
-    let higher = large_cases::ballot(ballot.round, 2);
-    let lower = large_cases::ballot(ballot.round - 1, 2);
+    let higher_ballot = large_cases::ballot(ballot.round, 2);
+    let lower_ballot = large_cases::ballot(ballot.round - 1, 2);
 
-    // Starts n1 with `record` on its disk, passes it `event`, and tests the messages sent and the other effects.
+    // Runs one test case, in which `is_correct` checks the messages that n1 sends and its other effects.
     let mut require = |record: Option<Record>,
                        event: Event,
                        is_correct: &dyn Fn(&[&Message], &Effects) -> bool,
                        [mistake, consequence]: [&'static str; 2]| {
         let run = || {
-            let mut node = Node::new(rules, NodeId(1), 3, Options::NONE);
-            let mut out = Effects::new();
-            if let Some(record) = &record {
-                node.replay(record.clone());
-            }
-            node.step(event.clone(), &mut out);
+            let (_, out) = run_node(rules, record.as_ref(), &[&event]);
             let sent: Vec<_> = out.sends.iter().chain(&out.sends_after_sync).map(|send| &send.message).collect();
             is_correct(&sent, &out)
         };
@@ -114,18 +117,19 @@ fn check_requirements(rules: &'static Rules, vote: &Vote, results: &mut CaseResu
         ],
     );
 
-    let keeps_promise = |sent: &[&Message], _: &Effects| !sent.contains(&&Message::Accepted { ballot: lower, value });
+    let keeps_promise =
+        |sent: &[&Message], _: &Effects| !sent.contains(&&Message::Accepted { ballot: lower_ballot, value });
     require(
         Some(Record::Promised(ballot)),
-        from_n2(Message::Accept { ballot: lower, value }),
+        from_n2(Message::Accept { ballot: lower_ballot, value }),
         &keeps_promise,
         ["broke the promise on its disk", "As a result, a lower ballot can still get a different value chosen."],
     );
 
-    let promise = Message::Promise { ballot: higher, accepted: Some(vote.clone()) };
+    let promise = Message::Promise { ballot: higher_ballot, accepted: Some(vote.clone()) };
     require(
         Some(Record::Accepted(vote.clone())),
-        from_n2(Message::Prepare { ballot: higher }),
+        from_n2(Message::Prepare { ballot: higher_ballot }),
         &|sent, _| sent.contains(&&promise),
         [
             "did not send a promise reporting the vote on its disk",

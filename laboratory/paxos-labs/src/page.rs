@@ -3,7 +3,7 @@
 //!
 //! `paxos lab` serves the page itself, and writes lines to this program's standard input: a secret, the initial script,
 //! and then one query per line. Each response is a line that starts with the secret, which distinguishes it from
-//! anything that the student's rule prints.
+//! anything that the student's rule prints, followed by `+` for success or `-` for an error.
 
 use std::{
     io::stdin,
@@ -38,7 +38,8 @@ pub(crate) fn serve_queries(offer: Offer, default_script: String) -> ExitCode {
     let (sender, input_lines) = mpsc::channel::<String>();
     thread::spawn(move || {
         // The script arrives on one line, with unit separators (U+001F) in place of its line breaks.
-        let [secret, script] = [(); 2].map(|()| input_lines.recv().unwrap_or_default());
+        let secret = input_lines.recv().unwrap_or_default();
+        let script = input_lines.recv().unwrap_or_default();
         let script = if script.is_empty() { default_script } else { script.replace('\u{1f}', "\n") };
         let engine = Engine::new(offer, script);
 
@@ -48,7 +49,11 @@ pub(crate) fn serve_queries(offer: Offer, default_script: String) -> ExitCode {
                 let verdict = panic_verdict(&CurrentCase::default());
                 Err(format!("{}. {}", verdict.mistake.unwrap_or_default(), verdict.consequence))
             });
-            let (status, text) = response.map_or_else(|error| ('-', error), |text| ('+', text));
+
+            let (status, text) = match response {
+                Ok(text) => ('+', text),
+                Err(error) => ('-', error),
+            };
             println!("\n{secret}{status}{}", text.replace('\n', " "));
         }
     });
@@ -69,8 +74,8 @@ pub(crate) const OFFER: Offer = Offer {
     search: |_, _, _, _| Err("To search for a run that breaks your rule, use `paxos lab check`.".to_owned()),
 };
 
-/// The name is `own` because, given a real protocol's name, the page would explain each step as if the nodes were
-/// correct.
+/// Describes the protocol to the page. The name is `own` because, given a real protocol's name, the page would explain
+/// each step as if the nodes were correct.
 const KIND: Kind = Kind {
     name: "own",
     about: "Basic Paxos with your own rule",
@@ -96,14 +101,10 @@ fn create_board(header_text: &str) -> Result<Box<dyn Board>, String> {
     let setting = header.setting();
     let node_count = setting.quorums.members().len() as u8;
     let options = Options::from_header(&header);
-    Ok(Box::new(Game::new(
-        header,
-        KIND,
-        World::new(setting, |id| Node::new(rules, id, node_count, options)),
-        |_| None,
-        None,
-        None,
-    )))
+    let world = World::new(setting, |id| Node::new(rules, id, node_count, options));
+
+    let leader_ballot = |_: &Node| None; // Basic Paxos has no leader
+    Ok(Box::new(Game::new(header, KIND, world, leader_ballot, None, None)))
 }
 
 #[cfg(test)]

@@ -1,5 +1,5 @@
-//! Checks that a student's rule lets the cluster make progress. The invariants alone aren't enough, because a rule that
-//! refuses everything never violates one.
+//! Checks that a student's rule lets a simulated cluster (a [`World`]) make progress. The invariants alone aren't
+//! enough, because a rule that refuses everything never violates one.
 
 use paxos_process::{NodeId, NodeSet};
 use paxos_sim::{Bounds, Choice, Happening, Script, Watch, World};
@@ -39,8 +39,8 @@ impl StuckRun {
         is_stuck: EndCondition,
         consequence: &str,
     ) -> Option<Self> {
-        let (commands, world, waiting) = replay_to_end(cluster, rules, run)?;
-        if !is_stuck(&world, waiting) {
+        let (commands, world, waiting_nodes) = replay_to_end(cluster, rules, run)?;
+        if !is_stuck(&world, waiting_nodes) {
             return None;
         }
         Some(Self { commands, consequence: consequence.to_owned(), full_commands: run.to_owned(), is_stuck })
@@ -97,9 +97,9 @@ pub(crate) fn find_stuck_run(cluster: ClusterSpec, rules: &'static Rules) -> Opt
         frontier = next_frontier;
     }
 
-    check_with_one_node_down(cluster, rules).or_else(|| {
-        COMPLETE_RUNS.replace('\r', "").split("\n\n").find_map(|run| check_complete_run(cluster, rules, run))
-    })
+    let complete_runs = COMPLETE_RUNS.replace('\r', "");
+    check_with_one_node_down(cluster, rules)
+        .or_else(|| complete_runs.split("\n\n").find_map(|run| check_complete_run(cluster, rules, run)))
 }
 
 /// Cuts `run` off after the first `stabilize` by which correct nodes would have learned a value.
@@ -122,13 +122,8 @@ fn check_with_one_node_down(cluster: ClusterSpec, rules: &'static Rules) -> Opti
 
     let (suffix, is_stuck, _) = find_stall(world)?;
     let run = path_to_commands(cluster, rules, &choices) + &suffix;
-    StuckRun::find_trimmed(
-        cluster,
-        rules,
-        &run,
-        is_stuck,
-        "As a result, no value is learned while a single node is down.",
-    )
+    let consequence = "As a result, no value is learned while a single node is down.";
+    StuckRun::find_trimmed(cluster, rules, &run, is_stuck, consequence)
 }
 
 /// Replays one `paragraph` of [`COMPLETE_RUNS`], and returns the run if it fails. At the end, every node must know the
@@ -169,31 +164,34 @@ fn is_endless(world: &World<Node>, _: NodeSet) -> bool {
 /// Replays `run`, leaving out n1's retries if it has nothing to retry. Returns the commands executed, the final world,
 /// and the nodes whose clients are still waiting. Returns `None` if any other command is impossible.
 fn replay_to_end(cluster: ClusterSpec, rules: &'static Rules, run: &str) -> Option<(String, World<Node>, NodeSet)> {
-    [run.to_owned(), run.replace("fire n1 Retry\n", "")].into_iter().find_map(|run| {
-        let mut commands = String::new();
-        let mut world = cluster.world(rules);
-        let mut waiting = NodeSet::EMPTY;
-        let mut watch = |happening: Happening<'_, Node>| match happening {
-            Happening::Asked(node, _) => _ = waiting.insert(node),
-            Happening::Told(node, _) => waiting = waiting.without(node),
-            _ => {}
-        };
+    replay_exactly(cluster, rules, run).or_else(|| replay_exactly(cluster, rules, &run.replace("fire n1 Retry\n", "")))
+}
 
-        for segment in run.split_inclusive(STABILIZE) {
-            let body = segment.trim_end_matches(STABILIZE);
-            let script = Script::parse(&script_text(&cluster.header(), "", body)).expect("the run can be read");
-            world = script.replay(world, &mut watch).ok()?.world;
+/// Like [`replay_to_end`], but every command must be possible.
+fn replay_exactly(cluster: ClusterSpec, rules: &'static Rules, run: &str) -> Option<(String, World<Node>, NodeSet)> {
+    let mut commands = String::new();
+    let mut world = cluster.world(rules);
+    let mut waiting_nodes = NodeSet::EMPTY;
+    let mut track_waiting_nodes = |happening: Happening<'_, Node>| match happening {
+        Happening::Asked(node, _) => _ = waiting_nodes.insert(node),
+        Happening::Told(node, _) => waiting_nodes = waiting_nodes.without(node),
+        _ => {}
+    };
 
-            if body != segment && !stabilize(&mut world, &mut watch) {
-                // A `stabilize` command would never finish here, so show `deliver` instead, which delivers only the
-                // messages already in flight.
-                commands = commands + body + "deliver\ndeliver\n";
-                break;
-            }
-            commands += segment;
+    for segment in run.split_inclusive(STABILIZE) {
+        let body = segment.trim_end_matches(STABILIZE);
+        let script = Script::parse(&script_text(&cluster.header(), "", body)).expect("the run can be read");
+        world = script.replay(world, &mut track_waiting_nodes).ok()?.world;
+
+        if segment.ends_with(STABILIZE) && !stabilize(&mut world, &mut track_waiting_nodes) {
+            // A `stabilize` command would never finish here, so show `deliver` instead, which delivers only the
+            // messages already in flight.
+            commands = commands + body + "deliver\ndeliver\n";
+            break;
         }
-        Some((commands, world, waiting))
-    })
+        commands += segment;
+    }
+    Some((commands, world, waiting_nodes))
 }
 
 /// Delivers all messages, like the `stabilize` command. Returns false if the nodes never stop sending messages.
@@ -205,9 +203,9 @@ fn stabilize(world: &mut World<Node>, watch: &mut impl Watch<Node>) -> bool {
         choices.clear();
         world.choices(&bounds, &mut choices);
         // The choices can also include restarting a crashed node, which mustn't happen here.
-        let next = choices.iter().find(|choice| matches!(choice, Choice::Sync(_) | Choice::Deliver(_)));
-        let Some(next) = next else { return true };
-        world.apply(next, watch);
+        let next_choice = choices.iter().find(|choice| matches!(choice, Choice::Sync(_) | Choice::Deliver(_)));
+        let Some(next_choice) = next_choice else { return true };
+        world.apply(next_choice, watch);
     }
     false
 }

@@ -66,9 +66,8 @@ pub(crate) fn find_faults(
 
     match (answer, before.promised) {
         (Answer::Promise(_), Some(promised)) if ballot < promised => {
-            faults.push(whole_fault(format!(
-                "{node} promised {ballot} after it had promised {promised}, which is higher"
-            )));
+            let text = format!("{node} promised {ballot} after it had promised {promised}, which is higher");
+            faults.push(whole_fault(text));
         }
         (Answer::Promise(reported), _) => {
             if before.accepted != *reported {
@@ -106,11 +105,11 @@ fn format_promise(promised: Option<Ballot>) -> String {
 
 /// Describes a promise that fails to report the acceptor's last vote correctly.
 fn describe_misreported_vote(node: NodeId, before: &Acceptor, ballot: Ballot, reported: Option<&Vote>) -> String {
-    let history =
+    let actual_vote =
         before.accepted.as_ref().map_or("not voted".to_owned(), |vote| format!("voted for {}", format_vote(vote)));
     let report = reported.map(|vote| format!("reports a vote for {}", format_vote(vote)));
     let report = report.as_deref().unwrap_or("does not report this vote");
-    format!("{node} had {history}, but its promise for {ballot} {report}")
+    format!("{node} had {actual_vote}, but its promise for {ballot} {report}")
 }
 
 /// Returns every acceptor state over the [`test_ballots`] in which the last vote is no higher than the promise.
@@ -128,11 +127,12 @@ pub(crate) fn test_states() -> Vec<Acceptor> {
 
 /// Returns the ballots that the test cases use, including some that no short run reaches.
 pub(crate) fn test_ballots() -> impl Iterator<Item = Ballot> {
-    let small = (1..=3).flat_map(|round| (1..=3).map(move |node| (round, node)));
-    small
-        .chain([(7, 5), (70, 4)])
-        .map(|(round, node)| large_cases::ballot(round, node))
-        .chain(large_cases::BALLOTS.into_iter().filter(|ballot| ballot.round != 3))
+    let small_ballots = (1..=3).flat_map(|round| (1..=3).map(move |node| (round, node)));
+    let medium_ballots = [(7, 5), (70, 4)];
+    // The large ballot in round 3 is already among the small ones.
+    let large_ballots = large_cases::BALLOTS.into_iter().filter(|ballot| ballot.round != 3);
+
+    small_ballots.chain(medium_ballots).map(|(round, node)| large_cases::ballot(round, node)).chain(large_ballots)
 }
 
 /// Tests the rule on every combination of state and ballot.

@@ -1,5 +1,5 @@
 //! Renders a failing run for the student: as an annotated script, as diagrams, and as a script for the `paxos play`
-//! page.
+//! page. That page can't run the student's rule, so it uses a *mutant*, a version of the protocol with a known bug.
 
 use paxos_messages::{Observed as _, Vote};
 use paxos_process::NodeSet;
@@ -32,7 +32,7 @@ pub struct Shown {
     pub own: String,
     /// A script that `paxos play` can replay without having the student's rule.
     pub playable: String,
-    /// A sentence that says what [`playable`](Self::playable) shows.
+    /// A caption that says what [`playable`](Self::playable) shows.
     pub plays: String,
     /// The known wrong version that makes the same mistake in this run.
     pub same_as: Option<&'static Version>,
@@ -61,6 +61,7 @@ impl Shown {
         let header = Header { expect: invariant, ..cluster.header() };
         let script = Script::parse(&script_text(&header, "", commands)).expect("the written script can be read");
         let (replayed, rendered) = replay_and_draw(&script, cluster.world(rules));
+
         let fault =
             root_cause.unwrap_or_else(|| Fault { text: "your code fails in this run".to_owned(), ..Fault::default() });
 
@@ -74,26 +75,38 @@ impl Shown {
         };
         let count_differences = |version: &&'static Version| {
             let version_hashes = lab.run_cases(&version.rules).outcome_hashes;
-            version_hashes.iter().zip(&student_hashes).filter(|(a, b)| a != b).count()
+            version_hashes
+                .iter()
+                .zip(&student_hashes)
+                .filter(|(version_hash, student_hash)| version_hash != student_hash)
+                .count()
         };
-        let same_as = lab.wrong.iter().filter(has_same_fault).min_by_key(count_differences);
+        let similar_version = lab.wrong.iter().filter(has_same_fault).min_by_key(count_differences);
 
-        let commands_of = |script: &Script| script.texts().1.join("\n");
-        let stored_script = same_as.and_then(|version| Script::parse(version.mistake.script).ok());
+        let commands_of = |script: &Script| {
+            let (_, command_lines) = script.texts();
+            command_lines.join("\n")
+        };
+        let stored_script = similar_version.and_then(|version| Script::parse(version.mistake.script).ok());
         let is_stored = stored_script.is_some_and(|stored| commands_of(&stored) == commands_of(&script));
 
         let consequence =
             invariant.map_or_else(String::new, |invariant| describe_consequence(invariant, &replayed.world));
-        let (playable, plays) =
-            playable_script(&cluster.options.renumber_rounds(commands), cluster.without_options(), invariant, same_as);
+        let (playable, description) = playable_script(
+            &cluster.options.renumber_rounds(commands),
+            cluster.without_options(),
+            invariant,
+            similar_version,
+        );
+
         Self {
             title: "This run shows the bug".to_owned(),
             own: script_text(&cluster.header(), "", commands),
             playable,
-            plays: format!("It shows {plays}."),
-            same_as,
-            known: same_as.map_or("", |version| version.mistake.name),
-            is_equal: same_as.is_some_and(|version| count_differences(&version) == 0),
+            plays: format!("It shows {description}."),
+            same_as: similar_version,
+            known: similar_version.map_or("", |version| version.mistake.name),
+            is_equal: similar_version.is_some_and(|version| count_differences(&version) == 0),
             is_stored,
             fault,
             consequence,
@@ -119,23 +132,23 @@ impl Shown {
             Script::parse(&script_text(&header, &format!("{title}."), commands)).expect("the commands were read");
         let (replayed, rendered) = replay_and_draw(&script, cluster.world(rules));
 
-        let (playable, plays) = if is_playable {
+        let (playable, caption) = if is_playable {
             (replayed.text.clone(), "It shows this run.")
         } else {
-            (
-                replay_with_correct_protocol(&script, || cluster.world(&Rules::CORRECT)),
-                "It shows the same steps with the correct rules.",
-            )
+            let corrected_script = replay_with_correct_protocol(&script, || cluster.world(&Rules::CORRECT));
+            (corrected_script, "It shows the same steps with the correct rules.")
         };
-        Self { title, playable, plays: plays.to_owned(), ..rendered }
+        Self { title, playable, plays: caption.to_owned(), ..rendered }
     }
 }
 
 /// Replays `script`. The returned [`Shown`] contains only the annotated commands and the two diagrams.
 fn replay_and_draw(script: &Script, world: World<Node>) -> (Replayed<Node>, Shown) {
     let quorums = script.header.quorums;
-    let mut diagram = Diagram::new(quorums.members(), false);
-    let mut drawing = SpaceTime::with_votes(quorums, false);
+    let coloured = false;
+    let is_log = false;
+    let mut diagram = Diagram::new(quorums.members(), coloured);
+    let mut drawing = SpaceTime::with_votes(quorums, is_log);
     let mut draw_both = |happening: Happening<'_, Node>| {
         diagram.see(happening);
         drawing.see(happening);
@@ -156,20 +169,20 @@ fn replay_and_draw(script: &Script, world: World<Node>) -> (Replayed<Node>, Show
 fn playable_script(
     commands: &str,
     cluster: ClusterSpec,
-    expect: Option<Invariant>,
-    same_as: Option<&'static Version>,
+    violated_invariant: Option<Invariant>,
+    similar_version: Option<&'static Version>,
 ) -> (String, String) {
-    let header = Header { expect, ..cluster.header() };
-    let Some(version) = same_as else {
+    let header = Header { expect: violated_invariant, ..cluster.header() };
+    let Some(version) = similar_version else {
         let description = "the same steps with the correct protocol, because your bug is not one of the known ones";
         let script = Script::parse(&script_text(&header, "", commands)).expect("the written script can be read");
         return (replay_with_correct_protocol(&script, || cluster.world(&Rules::CORRECT)), description.to_owned());
     };
 
     let mistake = version.mistake;
-    let (rule, _) = mistake.explanation();
+    let (broken_rule, _) = mistake.explanation();
     let header = Header { mutant: Some(mistake.name.to_owned()), ..header };
-    let script = Script::parse(&script_text(&header, &format!("{}: {rule}.", mistake.name), commands));
+    let script = Script::parse(&script_text(&header, &format!("{}: {broken_rule}.", mistake.name), commands));
     let script = script.ok().filter(|_| version.is_same && header.expect.is_some());
 
     // The replay fails if the run also depends on a second bug. The mutant's own script is then shown instead.
@@ -184,12 +197,9 @@ fn playable_script(
 
 /// Returns the text of a script that consists of an introductory `comment`, `header` and `commands`.
 pub(crate) fn script_text(header: &Header, comment: &str, commands: &str) -> String {
-    let new_world = || {
-        World::new(header.setting(), |id| {
-            Node::new(&Rules::CORRECT, id, header.quorums.members().len() as u8, Options::NONE)
-        })
-    };
-    write_path(header, comment, new_world(), &[]) + commands
+    let node_count = header.quorums.members().len() as u8;
+    let world = World::new(header.setting(), |id| Node::new(&Rules::CORRECT, id, node_count, Options::NONE));
+    write_path(header, comment, world, &[]) + commands
 }
 
 /// Replays the commands of `script` with the correct protocol, and returns the annotated script.
@@ -223,8 +233,9 @@ fn describe_consequence(invariant: Invariant, world: &World<Node>) -> String {
             format!("As a result, two values are chosen: {}.", join_or(votes, " and ", ""))
         }
         Invariant::OnlyChosenIsLearned => {
-            let unchosen = history.learned().iter().find(|(_, value)| chosen.iter().all(|vote| vote.value != *value));
-            let value = unchosen.map(|(_, value)| format!("`{value}`")).unwrap_or_default();
+            let unchosen_entry =
+                history.learned().iter().find(|(_, value)| chosen.iter().all(|vote| vote.value != *value));
+            let value = unchosen_entry.map(|(_, value)| format!("`{value}`")).unwrap_or_default();
             format!(
                 "As a result, a client was told {value}, which is not chosen: no majority voted for it in one ballot."
             )

@@ -13,8 +13,7 @@ use crate::{config::Options, large_cases::ballot, types::Vote};
 
 /// A script that leads to the state of a test case.
 pub(crate) struct Scenario {
-    /// The number of nodes in the cluster.
-    pub(crate) nodes: u8,
+    pub(crate) node_count: u8,
     /// The script's commands. Some of them may be impossible with a buggy rule.
     pub(crate) commands: String,
     pub(crate) ending: Ending,
@@ -50,7 +49,8 @@ impl Scenario {
         let last_ballot = ballot(highest_vote.ballot.round + 1, 1);
 
         // The cluster needs a quorum with a node for each report, and must include the owner of each ballot.
-        let quorum_size = votes.iter().map(|vote| vote.ballot.node.0 / 2 + 1).fold(reports.len().max(2) as u8, u8::max);
+        let min_quorum_size = reports.len().max(2) as u8;
+        let quorum_size = votes.iter().map(|vote| vote.ballot.node.0 / 2 + 1).fold(min_quorum_size, u8::max);
         let ending =
             Ending::IncorrectCall("The reported value is already chosen, so every later ballot must propose it.");
         let mut scenario =
@@ -59,14 +59,16 @@ impl Scenario {
         // The nodes in `majority` vote last, so their promises leave each earlier proposer free to propose its own
         // value.
         let reporters = || (1..).map(NodeId).zip(reports);
-        let (witness, _) = reporters().find(|(_, vote)| *vote == highest_vote)?;
-        let majority: Vec<NodeId> = (quorum_size + 1..2 * quorum_size).map(NodeId).chain([witness]).collect();
+        let (highest_voter, _) = reporters().find(|(_, vote)| *vote == highest_vote)?;
+        let majority: Vec<NodeId> = (quorum_size + 1..2 * quorum_size).map(NodeId).chain([highest_voter]).collect();
+
         for vote in votes {
             scenario.elect(vote.ballot, vote.value, &majority);
             for (node, _) in reporters().filter(|(_, reported)| *reported == vote) {
                 scenario.deliver("Accept", vote.ballot, node);
             }
         }
+
         for node in majority {
             scenario.deliver("Accept", highest_vote.ballot, node);
         }
@@ -79,12 +81,12 @@ impl Scenario {
         Some(scenario)
     }
 
-    /// Builds a scenario for lab 4, in which exactly the votes in `arrived` are cast and reach a learner.
-    /// `reports_value` says whether the student's rule reported a value as chosen.
-    pub(crate) fn for_learner(arrived: &[(NodeId, Vote)], nodes: u8, reports_value: bool) -> Option<Self> {
-        let votes: BTreeSet<&Vote> = arrived.iter().map(|(_, vote)| vote).collect();
+    /// Builds a scenario for lab 4, in which exactly the `received_votes` are cast and reach a learner. `reports_value`
+    /// says whether the student's rule reported a value as chosen.
+    pub(crate) fn for_learner(received_votes: &[(NodeId, Vote)], node_count: u8, reports_value: bool) -> Option<Self> {
+        let votes: BTreeSet<&Vote> = received_votes.iter().map(|(_, vote)| vote).collect();
         let learner = votes.first()?.ballot.node;
-        if votes.iter().any(|vote| vote.ballot.node.0 > nodes) {
+        if votes.iter().any(|vote| vote.ballot.node.0 > node_count) {
             return None;
         }
 
@@ -95,19 +97,20 @@ impl Scenario {
         } else {
             Ending::Stall("The value is chosen, but its client has to wait for more votes or a new ballot to find out.")
         };
-        let mut scenario = Self::new(nodes, votes.iter().map(|vote| vote.ballot), ending);
+
+        let mut scenario = Self::new(node_count, votes.iter().map(|vote| vote.ballot), ending);
         // A vote normally goes only to the proposer of its ballot, so votes in other nodes' ballots must be broadcast.
         scenario.options.broadcasts_votes = votes.iter().any(|vote| vote.ballot.node != learner);
 
         for vote in votes {
-            scenario.elect(vote.ballot, vote.value, &(1..=nodes / 2 + 1).map(NodeId).collect::<Vec<_>>());
-            for (node, _) in arrived.iter().filter(|(_, other)| other == vote) {
+            scenario.elect(vote.ballot, vote.value, &(1..=node_count / 2 + 1).map(NodeId).collect::<Vec<_>>());
+            for (node, _) in received_votes.iter().filter(|(_, other)| other == vote) {
                 scenario.deliver("Accept", vote.ballot, *node);
             }
         }
 
-        for (position, message @ (from, vote)) in arrived.iter().enumerate() {
-            let verb = if arrived[position + 1..].contains(message) { "duplicate" } else { "deliver" };
+        for (position, message @ (from, vote)) in received_votes.iter().enumerate() {
+            let verb = if received_votes[position + 1..].contains(message) { "duplicate" } else { "deliver" };
             scenario.push_command(&format!("{verb} {from} {learner} Accepted {}", vote.ballot));
         }
         Some(scenario)
@@ -152,12 +155,12 @@ impl Scenario {
     }
 
     /// Creates an empty scenario that will use `ballots`.
-    fn new(nodes: u8, ballots: impl IntoIterator<Item = Ballot>, ending: Ending) -> Self {
+    fn new(node_count: u8, ballots: impl IntoIterator<Item = Ballot>, ending: Ending) -> Self {
         let rounds: BTreeSet<u64> = ballots.into_iter().map(|ballot| ballot.round).collect();
         let rounds =
             if rounds.last() <= Some(&MAX_ROUND_WITHOUT_SKIPPING) { Vec::new() } else { Vec::from_iter(rounds) };
         Self {
-            nodes,
+            node_count,
             commands: String::new(),
             ending,
             rounds,
@@ -169,6 +172,7 @@ impl Scenario {
     /// Has the owner of `ballot` start it with `value` and collect replies from `majority`. A proposer that already has
     /// a value is restarted first, because it would ignore a new one.
     fn elect(&mut self, ballot @ Ballot { round, node }: Ballot, value: char, majority: &[NodeId]) {
+        // A proposer uses one round per ballot, so `ballot_count` ballots take it to `round`.
         let ballot_count = self.rounds.binary_search(&round).map_or(round, |position| position as u64 + 1);
         let previous_count = self.ballots_started.insert(node, ballot_count);
         if previous_count.is_some() {
@@ -187,8 +191,8 @@ impl Scenario {
     }
 
     /// Delivers a message from the proposer of `ballot` to node `to`.
-    fn deliver(&mut self, message: &str, ballot: Ballot, to: NodeId) {
-        self.push_command(&format!("deliver {} {to} {message} {ballot}", ballot.node));
+    fn deliver(&mut self, message_type: &str, ballot: Ballot, to: NodeId) {
+        self.push_command(&format!("deliver {} {to} {message_type} {ballot}", ballot.node));
     }
 
     fn push_command(&mut self, command: &str) {

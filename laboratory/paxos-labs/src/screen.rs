@@ -9,6 +9,9 @@ use crate::{
 const SCREEN_ROWS: usize = 60;
 /// The rows reserved for what `paxos lab` prints in addition to the verdict.
 const RESERVED_ROWS: usize = 12;
+/// The limits on the consequence, which can be of any length.
+const MAX_CONSEQUENCE_LINES: usize = 4;
+const MAX_ROWS_PER_LINE: usize = 5;
 
 impl Verdict {
     /// Formats the verdict for the student: the mistake, its consequence and the run. The text fits in 48 rows of 120
@@ -25,12 +28,15 @@ impl Verdict {
 
     /// Returns the consequence, the most similar known bug, and as much of the run as fits.
     pub(crate) fn details(&self) -> String {
-        let mut text: String =
-            self.consequence.lines().take(4).flat_map(|line| ["\n".into(), shorten_to_rows(line, 5)]).collect();
+        let mut text = String::new();
+        for line in self.consequence.lines().take(MAX_CONSEQUENCE_LINES) {
+            text.extend(["\n", &shorten_to_rows(line, MAX_ROWS_PER_LINE)]);
+        }
+
         let Some(shown) = &self.shown else { return text };
         text.extend([&describe_known_bug(shown).unwrap_or_default(), "\n\n", &shown.title, ":\n\n"]);
-        let free_rows =
-            (SCREEN_ROWS - RESERVED_ROWS).saturating_sub(count_rows(&format!("{}.{text}", self.headline())));
+        let used_rows = count_rows(&format!("{}.{text}", self.headline()));
+        let free_rows = (SCREEN_ROWS - RESERVED_ROWS).saturating_sub(used_rows);
 
         // The brief script keeps the commands, but only the most important of their indented effects.
         let is_essential = |line: &&str| {
@@ -51,10 +57,10 @@ impl Verdict {
 /// included only if that is the run shown.
 fn describe_known_bug(shown: &Shown) -> Option<String> {
     let mistake = shown.same_as?.mistake;
-    let (rule, explanation) = mistake.explanation();
+    let (broken_rule, explanation) = mistake.explanation();
     let opening = if shown.is_equal { "This is the known bug" } else { "This is similar to the known bug" };
     let explanation = if shown.is_stored { format!("\n{explanation}") } else { String::new() };
-    Some(format!("\n\n{opening} {}: {rule}.{explanation}", mistake.name))
+    Some(format!("\n\n{opening} {}: {broken_rule}.{explanation}", mistake.name))
 }
 
 /// Returns the number of terminal rows that `text` occupies once long lines have wrapped.
@@ -66,11 +72,11 @@ fn count_rows(text: &str) -> usize {
 /// mistake and its consequence usually are.
 fn omit_middle(script: &str, max_rows: usize) -> String {
     let lines: Vec<String> = script.lines().map(|line| shorten_to_rows(line, 1)).collect();
-    let kept = max_rows.saturating_sub(1).min(lines.len()); // one row marks the gap
-    let head = &lines[..kept / 4];
-    let tail = &lines[lines.len() + kept / 4 - kept..];
+    let kept_count = max_rows.saturating_sub(1).min(lines.len()); // one row marks the gap
+    let omitted = lines.len() - kept_count;
+    let head = &lines[..kept_count / 4];
+    let tail = &lines[head.len() + omitted..];
 
-    let omitted = lines.len() - kept;
     let gap = format!("… {omitted} line{} omitted (see the saved run) …", if omitted == 1 { "" } else { "s" });
     [head, &[gap], tail].concat().join("\n")
 }

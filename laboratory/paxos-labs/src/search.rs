@@ -12,7 +12,7 @@ use crate::{Rules, config::Options, decide::Request, node::Node};
 /// A small cluster, with limits on what can happen in it. `laboratory/paxos-mutants` searches the same clusters.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ClusterSpec {
-    pub(crate) nodes: u8,
+    pub(crate) node_count: u8,
     /// How many times n1's timer may fire.
     max_timeouts: u32,
     /// How many messages may arrive twice.
@@ -32,7 +32,7 @@ impl ClusterSpec {
     /// Three nodes, two of which propose a value. Nothing fails, but messages can arrive in any order. The other
     /// clusters are variations on this one.
     pub(crate) const TWO_PROPOSERS: Self = Self {
-        nodes: 3,
+        node_count: 3,
         max_timeouts: 0,
         max_duplicates: 0,
         max_crashes: 0,
@@ -49,14 +49,14 @@ impl ClusterSpec {
     pub(crate) const WITH_CRASH: Self = Self { max_crashes: 1, max_depth: 9, ..Self::TWO_PROPOSERS };
     /// n1 proposes both values, and one node can crash at any moment.
     pub(crate) const ONE_PROPOSER_WITH_CRASH: Self = Self { second_proposer: 1, ..Self::WITH_CRASH };
-    pub(crate) const FOUR_NODES: Self = Self { nodes: 4, max_depth: 9, ..Self::TWO_PROPOSERS };
+    pub(crate) const FOUR_NODES: Self = Self { node_count: 4, max_depth: 9, ..Self::TWO_PROPOSERS };
     /// Too large to search, so it is used only for stored runs.
-    pub(crate) const FIVE_NODES: Self = Self { nodes: 5, ..Self::WITH_RETRY };
+    pub(crate) const FIVE_NODES: Self = Self { node_count: 5, ..Self::WITH_RETRY };
 
-    /// Returns the cluster for a scenario. A node's messages to itself can be delayed, so a proposer doesn't have to
-    /// vote for its own value.
-    pub(crate) const fn for_scenario(nodes: u8, options: Options) -> Self {
-        Self { nodes, has_instant_loopback: false, options, ..Self::TWO_PROPOSERS }
+    /// Returns the cluster for a run built by `scenario.rs`. A node's messages to itself can be delayed, so a proposer
+    /// doesn't have to vote for its own value.
+    pub(crate) const fn for_scenario(node_count: u8, options: Options) -> Self {
+        Self { node_count, has_instant_loopback: false, options, ..Self::TWO_PROPOSERS }
     }
 
     /// Returns the same cluster without the options, which `paxos play` doesn't support.
@@ -66,15 +66,17 @@ impl ClusterSpec {
 
     /// Returns the script header that describes this cluster.
     pub(crate) fn header(&self) -> Header {
-        let mut header = Header::new("basic", self.nodes).expect("a cluster has nodes");
+        let mut header = Header::new("basic", self.node_count).expect("a cluster has nodes");
         self.options.write_to(&mut header);
+
         let disk = if self.max_crashes == 0 { Disk::AtOnce } else { Disk::Manual };
-        Header { disk, loopback: if self.has_instant_loopback { Loopback::AtOnce } else { header.loopback }, ..header }
+        let loopback = if self.has_instant_loopback { Loopback::AtOnce } else { header.loopback };
+        Header { disk, loopback, ..header }
     }
 
     /// Creates a simulation of this cluster in which every node uses `rules`.
     pub(crate) fn world(&self, rules: &'static Rules) -> World<Node> {
-        World::new(self.header().setting(), |id| Node::new(rules, id, self.nodes, self.options))
+        World::new(self.header().setting(), |id| Node::new(rules, id, self.node_count, self.options))
     }
 
     /// Returns the client requests and the failures that a search may use.
@@ -85,7 +87,7 @@ impl ClusterSpec {
             may_fire: NodeSet::only(NodeId(1)),
             duplicates: self.max_duplicates,
             crashes: self.max_crashes,
-            may_crash: NodeSet::first(self.nodes),
+            may_crash: NodeSet::first(self.node_count),
             ..Bounds::requests(requests)
         }
     }
@@ -119,7 +121,9 @@ pub(crate) fn find_counterexample(
 
     let Report { verdict, progress } = check(&cluster.world(rules), &cluster.bounds(), &limits, |_| {});
     let Verdict::Violated { invariant, path } = verdict else { return (None, progress.states) };
-    (Some(Counterexample { cluster, invariant, commands: path_to_commands(cluster, rules, &path) }), progress.states)
+
+    let commands = path_to_commands(cluster, rules, &path);
+    (Some(Counterexample { cluster, invariant, commands }), progress.states)
 }
 
 /// Converts the choices of a run into script commands.
@@ -136,8 +140,12 @@ pub(crate) fn replay_stored_run(
 ) -> Option<Counterexample> {
     let script = Script::parse(text).ok()?;
     let replayed = script.replay(cluster.world(rules), &mut ()).ok()?;
-    let is_violated = replayed.violated.iter().any(|(violated, _)| *violated == invariant);
-    is_violated.then(|| Counterexample { cluster, invariant, commands: script.texts().1.join("\n") + "\n" })
+    if !replayed.violated.iter().any(|(violated, _)| *violated == invariant) {
+        return None;
+    }
+
+    let (_, command_lines) = script.texts();
+    Some(Counterexample { cluster, invariant, commands: command_lines.join("\n") + "\n" })
 }
 
 /// Returns the part of a script that follows its header.

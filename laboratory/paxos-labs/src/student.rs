@@ -31,7 +31,7 @@ pub fn run(name: &str, rules: Rules) -> ExitCode {
     let rules: &'static Rules = Box::leak(Box::new(rules));
 
     #[cfg(feature = "page")]
-    if env::args().nth(1).is_some_and(|argument| argument == "--page") {
+    if first_argument_is("--page") {
         install_panic_hook();
         return crate::page::run(rules);
     }
@@ -44,10 +44,11 @@ pub fn run(name: &str, rules: Rules) -> ExitCode {
 #[must_use]
 pub fn run_log(name: &'static str, rules: paxos_lab_log::Rules) -> ExitCode {
     #[cfg(feature = "page")]
-    if env::args().nth(1).is_some_and(|argument| argument == "--page") {
+    if first_argument_is("--page") {
         install_panic_hook();
         return crate::log::page::run(name, rules);
     }
+
     print_verdict(move || crate::judge_log(name, &rules))
 }
 
@@ -57,14 +58,18 @@ pub fn run_tests(tests: &'static [&'static str]) -> ExitCode {
     print_verdict(move || judge_tests(tests))
 }
 
+fn first_argument_is(flag: &str) -> bool {
+    env::args().nth(1).is_some_and(|argument| argument == flag)
+}
+
 /// Calls `grade` and prints its verdict. Grading happens on another thread, so that a function that never returns still
 /// gets a verdict.
 fn print_verdict(grade: impl FnOnce() -> Verdict + Send + 'static) -> ExitCode {
     // The report starts with a secret that the student's function doesn't know, so the function can't forge a verdict.
     let mut secret = String::new();
-    let is_report = env::args().nth(1).is_some_and(|argument| argument == "--report");
+    let is_report = first_argument_is("--report");
     if is_report && stdin().read_line(&mut secret).is_err() {
-        return ExitCode::from(4);
+        return ExitCode::from(IO_ERROR_EXIT_CODE);
     }
 
     install_panic_hook();
@@ -81,7 +86,7 @@ fn print_verdict(grade: impl FnOnce() -> Verdict + Send + 'static) -> ExitCode {
     verdict.shown = verdict.shown.filter(|shown| !shown.script.is_empty()); // a lab 6 test may have no commands
 
     match &verdict.mistake {
-        _ if is_report => print!("{}", report(secret.trim(), &verdict)),
+        _ if is_report => print!("{}", encode_report(secret.trim(), &verdict)),
         None => println!("passed: explored {} states", verdict.states),
         Some(_) => println!("{}", verdict.text()),
     }
@@ -109,9 +114,7 @@ fn wait_for_verdict(receiver: &mpsc::Receiver<Verdict>, case: &CurrentCase, time
                 Err(mpsc::TryRecvError::Empty) if round == BUSY_LOOP_ROUNDS => {
                     return unfinished_call_verdict("your function did not return in time".to_owned(), case);
                 }
-                Err(mpsc::TryRecvError::Empty) => {
-                    _ = (0..1_000_000).fold(1, |product: u64, _| black_box(product.wrapping_mul(3)));
-                }
+                Err(mpsc::TryRecvError::Empty) => spin(),
             }
         }
 
@@ -123,13 +126,18 @@ fn wait_for_verdict(receiver: &mpsc::Receiver<Verdict>, case: &CurrentCase, time
     }
 }
 
+/// Keeps the CPU busy for one round of the busy loop.
+fn spin() {
+    _ = (0..1_000_000).fold(1, |product: u64, _| black_box(product.wrapping_mul(3)));
+}
+
 /// Encodes the verdict for `paxos lab`.
 ///
 /// The fields are the secret, the mistake, its details, its chapter, the number of states, the known bug, the script
 /// for the student's rule, the playable script, that script's description, and the SVG drawing. Every field, including
 /// the last, ends with a record separator (U+001E), because a function that never returns may print more text
 /// afterwards.
-fn report(secret: &str, verdict: &Verdict) -> String {
+fn encode_report(secret: &str, verdict: &Verdict) -> String {
     let Verdict { chapter, shown, states, .. } = verdict;
     let run_field = |field: fn(&Shown) -> &str| shown.as_ref().map_or("", field);
 
@@ -148,6 +156,7 @@ fn report(secret: &str, verdict: &Verdict) -> String {
     fields.map(|field| format!("{field}\u{1e}")).concat()
 }
 
+const IO_ERROR_EXIT_CODE: u8 = 4;
 /// The state limit for each search. The build with the conformance suite skips the searches, because it runs only after
 /// the build without the suite has done them.
 const MAX_SEARCH_STATES: usize = if cfg!(feature = "suite") { 0 } else { crate::Lab::STATES };
@@ -165,6 +174,6 @@ mod tests {
     #[test]
     fn last_report_field_is_terminated() {
         let verdict = judge(&LABS[0], &LABS[0].wrong[0].rules, 0);
-        assert!(report("key", &verdict).ends_with("</svg>\n\u{1e}"), "the drawing has an end");
+        assert!(encode_report("key", &verdict).ends_with("</svg>\n\u{1e}"), "the drawing has an end");
     }
 }

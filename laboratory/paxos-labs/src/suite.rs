@@ -50,10 +50,8 @@ pub(crate) fn run_suite(rules: &'static Rules) -> Option<Failure> {
     }
 
     if fails(conformance::a_checkpoint_keeps_promises_and_votes) {
-        return Some(failure_without_run(
-            "your node does not restore all of its promises and votes",
-            LOST_STATE_MESSAGE,
-        ));
+        let mistake = "your node does not restore all of its promises and votes";
+        return Some(failure_without_run(mistake, LOST_STATE_MESSAGE));
     }
     None
 }
@@ -69,14 +67,13 @@ fn explain_seed(cluster: &StudentCluster, seed: u64) -> Option<Failure> {
 
     let consequence = match &violation {
         Violation::Invariant(invariant) => {
-            let initial_world = CLUSTER_SPEC.world(cluster.0);
+            let StudentCluster(rules) = *cluster;
+            let initial_world = CLUSTER_SPEC.world(rules);
             let path = minimise_within(&initial_world, *invariant, &run.path, MINIMISATION_BUDGET, &mut |_| true).path;
-            let commands = path_to_commands(CLUSTER_SPEC, cluster.0, &path);
-            return Some(Failure::Counterexample(Counterexample {
-                cluster: CLUSTER_SPEC,
-                invariant: *invariant,
-                commands,
-            }));
+
+            let commands = path_to_commands(CLUSTER_SPEC, rules, &path);
+            let counterexample = Counterexample { cluster: CLUSTER_SPEC, invariant: *invariant, commands };
+            return Some(Failure::Counterexample(counterexample));
         }
         Violation::Panicked(message) => {
             let mistake = format!("your function panicked with the message `{message}`");
@@ -90,11 +87,10 @@ fn explain_seed(cluster: &StudentCluster, seed: u64) -> Option<Failure> {
 
     let fails_the_same_way =
         || simulate(cluster, seed, &mut ()).violation.is_some_and(|repeated| repeated.is_like(&violation));
-    let unexplained_failure = || failure_without_run("your node failed in a long simulated run", consequence);
-    Some(
-        find_root_cause(fails_the_same_way)
-            .map_or_else(unexplained_failure, |fault| Failure::WithoutRun(fault, consequence)),
-    )
+    Some(match find_root_cause(fails_the_same_way) {
+        Some(fault) => Failure::WithoutRun(fault, consequence),
+        None => failure_without_run("your node failed in a long simulated run", consequence),
+    })
 }
 
 /// A three-node cluster that uses the student's rules.
@@ -117,7 +113,7 @@ impl System for StudentCluster {
     }
 
     fn load(&self, seed: u64) -> Clients {
-        Clients { request_counter: seed, is_healed: false, learned: NodeSet::EMPTY }
+        Clients { request_counter: seed, is_healed: false, informed_nodes: NodeSet::EMPTY }
     }
 
     fn limits(&self) -> Limits {
@@ -132,30 +128,34 @@ struct Clients {
     /// Whether the simulation has stopped injecting failures.
     is_healed: bool,
     /// The nodes that have reported the chosen value since the failures stopped.
-    learned: NodeSet,
+    informed_nodes: NodeSet,
 }
 
 impl Load<Node> for Clients {
+    /// Adds the requests to send now, and returns when to send the next ones.
     fn ask(&mut self, now: Duration, _: &World<Node>, requests: &mut Vec<(NodeId, Request<char>)>) -> Option<Duration> {
         self.request_counter += 1;
         let propose = Request::Propose(char::from(b'a' + (self.request_counter % 26) as u8));
 
         if self.is_healed {
             // A node loses its request when it crashes, so keep asking until every node has responded.
-            let pending_nodes = NodeSet::first(3).iter().filter(|node| !self.learned.contains(*node));
+            let pending_nodes = NodeSet::first(3).iter().filter(|node| !self.informed_nodes.contains(*node));
             requests.extend(pending_nodes.map(|node| (node, propose.clone())));
             return Some(now + Duration::from_secs(1));
         }
 
-        requests.push((NodeId(1 + (self.request_counter % 3) as u8), propose));
-        Some(now + Duration::from_millis(1 + self.request_counter * 67 % 400))
+        // Take the nodes in turn, with irregular delays of up to 400 ms.
+        let node = NodeId(1 + (self.request_counter % 3) as u8);
+        let delay = Duration::from_millis(1 + self.request_counter * 67 % 400);
+        requests.push((node, propose));
+        Some(now + delay)
     }
 
     fn see(&mut self, _: Duration, happening: &Happening<'_, Node>) {
         if self.is_healed
             && let Happening::Fact(node, Fact::Learned { .. }) = happening
         {
-            self.learned.insert(*node);
+            self.informed_nodes.insert(*node);
         }
     }
 
@@ -164,7 +164,7 @@ impl Load<Node> for Clients {
     }
 
     fn has_recovered(&self, nodes: NodeSet, _: &World<Node>) -> bool {
-        nodes.is_subset(self.learned)
+        nodes.is_subset(self.informed_nodes)
     }
 }
 

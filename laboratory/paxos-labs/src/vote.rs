@@ -96,12 +96,15 @@ pub(crate) fn find_faults(node: NodeId, before: &Acceptor, vote: &Vote, outcome:
             }
         }
     }
+
+    // The faults so far break the acceptor's rules, which another chapter explains.
     for (fault, _) in &mut faults {
         fault.chapter = Some(ACCEPTOR_CHAPTER);
     }
 
     // The disk writes are checked only if the decision to vote or refuse was correct.
-    if is_duplicate || higher_promise.is_some() == (*answer == Answer::Refuse) {
+    let is_decision_correct = is_duplicate || higher_promise.is_some() == (*answer == Answer::Refuse);
+    if is_decision_correct {
         faults.extend(find_disk_faults(node, vote, is_duplicate, outcome));
     }
     faults
@@ -126,6 +129,7 @@ fn find_disk_faults(node: NodeId, vote: &Vote, is_duplicate: bool, (answer, disk
         let text = format!("{node} voted for `{value}` in {ballot}, but {problem} to disk");
         faults.push(partial_fault(text, |(_, disk, _), (_, expected, _)| *disk = expected));
     }
+
     if *answer == Answer::Vote {
         let text = format!("{node} sent its vote for `{value}` in {ballot} before the vote was synced to disk");
         faults.push(partial_fault(text, |(reply, ..), (expected, ..)| *reply = expected));

@@ -1,5 +1,6 @@
-//! Tests that the mutants agree with the labs' wrong versions. `paxos play` uses a mutant to show a student's bug, so
-//! the mutant must behave identically in the run that the grader saves.
+//! Tests that the mutants (versions of a protocol with one rule deliberately broken) agree with the labs' wrong
+//! versions. `paxos play` uses a mutant to show a student's bug, so the mutant must behave identically in the run that
+//! the grader saves.
 
 use paxos_labs::{LABS, Lab, judge};
 use paxos_mutants::{Make, Mutant, Subject, Visitor, visit_wrong_replica};
@@ -27,18 +28,12 @@ fn mutant_reproduces_the_saved_run_of_each_wrong_version() {
 
         let verdict = judge(lab, &version.rules, Lab::STATES);
         let shown = verdict.shown.unwrap_or_else(|| panic!("no run shows {mutant}"));
-        assert_eq!(
-            shown.same_as.map(|known_version| known_version.mistake.name),
-            Some(version.mistake.name),
-            "{}",
-            lab.name
-        );
+        let identified_bug = shown.same_as.map(|known_version| known_version.mistake.name);
+        assert_eq!(identified_bug, Some(version.mistake.name), "{}", lab.name);
 
         assert!(shown.playable.contains(&format!("mutant {mutant}\n")), "{}", shown.playable);
-        assert_eq!(
-            visit_wrong_replica::<char, _>("basic", Some(mutant), ScriptReplayer(&shown.playable)),
-            shown.playable
-        );
+        let mutant_transcript = visit_wrong_replica::<char, _>("basic", Some(mutant), ScriptReplayer(&shown.playable));
+        assert_eq!(mutant_transcript, shown.playable);
         assert_eq!(shown.plays.contains("It shows this run"), version.is_same, "{mutant}: {}", shown.plays);
     }
 }

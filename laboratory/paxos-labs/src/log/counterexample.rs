@@ -1,8 +1,7 @@
 //! Searches for a counterexample: a short run in which a student's rules harm a client.
 //!
-//! A search that starts from an empty log would take too long to reach a third election. The model checker and the
-//! random runs therefore start partway through the stored runs, which lead up to the points where the lab's rules
-//! matter.
+//! The *stored runs* are the scripts that expose the lab's known bugs. A search that starts from an empty log would
+//! take too long to reach a third election, so the model checker and the random runs start partway through these.
 
 use std::{
     hash::{DefaultHasher, Hash as _, Hasher as _},
@@ -25,9 +24,8 @@ use crate::search::without_header;
 const MAX_SEARCH_STATES: usize = 5_000;
 /// The state limit when searching for a shorter counterexample.
 const MAX_SHORTENING_STATES: usize = 60_000;
-/// The number of random runs.
 const RANDOM_RUNS: usize = 120;
-/// The number of random steps in each of them.
+/// The number of random steps in each random run.
 const RANDOM_STEPS: usize = 30;
 /// The total number of commands that may be replayed while shrinking one run.
 const MAX_SHRINK_COMMANDS: usize = 8_000;
@@ -61,10 +59,10 @@ impl<'a> CounterexampleSearch<'a> {
 
     /// Returns the best counterexample that the grader can find, as defined by [`rank`].
     ///
-    /// The `preferred` script wins ties. `case_scripts` are scripts that reach failed cases.
-    pub(super) fn find(&mut self, preferred: Option<&str>, case_scripts: &[String]) -> Option<Playback> {
+    /// The `preferred_script` wins ties. `case_scripts` lead to the test cases that the answer failed.
+    pub(super) fn find(&mut self, preferred_script: Option<&str>, case_scripts: &[String]) -> Option<Playback> {
         let known_bug_scripts = WRONG.iter().filter(|wrong| wrong.lab == self.lab.name).map(|wrong| wrong.script);
-        let stored: Vec<ParsedScript> = preferred
+        let stored_runs: Vec<ParsedScript> = preferred_script
             .into_iter()
             .chain(known_bug_scripts)
             .chain(self.lab.extra_scripts.iter().copied())
@@ -72,58 +70,64 @@ impl<'a> CounterexampleSearch<'a> {
             .collect();
 
         // Try one strategy after another until one finds a harmful run.
-        let mut found: Vec<Playback> =
-            stored.iter().filter_map(|(header, lines)| self.try_run(header, lines)).collect();
-        if found.is_empty() {
-            found.extend(
-                stored.iter().filter_map(|run| self.model_check(run, run.1.len() / 2, usize::MAX, MAX_SEARCH_STATES)),
-            );
+        let mut harmful_runs: Vec<Playback> =
+            stored_runs.iter().filter_map(|(header, lines)| self.try_run(header, lines)).collect();
+        if harmful_runs.is_empty() {
+            for run @ (_, lines) in &stored_runs {
+                harmful_runs.extend(self.model_check(run, lines.len() / 2, usize::MAX, MAX_SEARCH_STATES));
+            }
         }
-        if found.is_empty() && self.first_mistake.is_some() {
+        if harmful_runs.is_empty() && self.first_mistake.is_some() {
             let case_run = self.first_harmful(case_scripts.iter().map(|script| parse_script(script)));
-            found.extend(case_run.or_else(|| self.try_long_runs(&stored)));
+            harmful_runs.extend(case_run.or_else(|| self.try_long_runs(&stored_runs)));
         }
-        if found.is_empty() {
+        if harmful_runs.is_empty() {
             // If a mistake has already been seen, it is worth trying more runs.
             let run_count = if self.first_mistake.is_some() { 8 * RANDOM_RUNS } else { RANDOM_RUNS };
-            found.extend(
-                (0..run_count)
-                    .zip(stored.iter().cycle())
-                    .filter_map(|(seed, run)| self.try_random_run(run, seed))
-                    .take(3),
-            );
+            let seeded_runs = (0..run_count).zip(stored_runs.iter().cycle());
+            harmful_runs.extend(seeded_runs.filter_map(|(seed, run)| self.try_random_run(run, seed)).take(3));
         }
 
         // Shrink the runs, and let the model checker try to shorten the best one further.
-        let Some(best) = found.into_iter().map(|playback| self.shrink(playback)).min_by_key(rank) else {
+        let Some(best) = harmful_runs.into_iter().map(|playback| self.shrink(playback)).min_by_key(rank) else {
             return self.slow_run.take();
         };
+
         let skips_slots = best.commands.iter().any(|line| line.contains(BEGIN_AT_REQUEST));
         if best.harm.as_ref()?.invariant.is_none() || best.commands.len() > MAX_SEARCHED_COMMANDS || skips_slots {
             return Some(best);
         }
+
         let run = (best.header.clone(), best.commands.clone());
-        Some(self.model_check(&run, 0, run.1.len() - 1, MAX_SHORTENING_STATES).unwrap_or(best))
+        let shorter_depth = best.commands.len() - 1;
+        Some(self.model_check(&run, 0, shorter_depth, MAX_SHORTENING_STATES).unwrap_or(best))
     }
 
     /// Tries longer and longer runs: the lab's own, and the stored runs shifted to later slots and higher rounds.
-    fn try_long_runs(&mut self, stored: &[ParsedScript]) -> Option<Playback> {
+    fn try_long_runs(&mut self, stored_runs: &[ParsedScript]) -> Option<Playback> {
         let with_reads = self.lab.name == "read";
         RUN_SIZES.into_iter().find_map(|size| {
-            let shifted_runs = stored.iter().filter(|_| size <= MAX_HISTORY_SIZE).flat_map(|(header, lines)| {
-                [with_history(lines, 1, size, with_reads), with_history(lines, size + 1, 0, with_reads)]
-                    .map(|lines| (header.clone(), lines))
+            let shifted_runs = stored_runs.iter().filter(|_| size <= MAX_HISTORY_SIZE).flat_map(|(header, lines)| {
+                let in_later_slots = with_history(lines, 1, size, with_reads);
+                let in_higher_rounds = with_history(lines, size + 1, 0, with_reads);
+                [(header.clone(), in_later_slots), (header.clone(), in_higher_rounds)]
             });
+
             let lab_scripts = (self.lab.long_scripts)(size);
-            let found = self.first_harmful(lab_scripts.iter().map(|script| parse_script(script)).chain(shifted_runs));
-            if found.is_none() && size == SKIP_SIZE_THRESHOLD { self.try_large_numbers(stored) } else { found }
+            let harmful_run =
+                self.first_harmful(lab_scripts.iter().map(|script| parse_script(script)).chain(shifted_runs));
+            if harmful_run.is_none() && size == SKIP_SIZE_THRESHOLD {
+                self.try_large_numbers(stored_runs)
+            } else {
+                harmful_run
+            }
         })
     }
 
     /// Tries short runs with the large ballots, slots and read IDs that the cases use.
-    fn try_large_numbers(&mut self, stored: &[ParsedScript]) -> Option<Playback> {
+    fn try_large_numbers(&mut self, stored_runs: &[ParsedScript]) -> Option<Playback> {
         let lab_runs = [1, 4].into_iter().flat_map(self.lab.long_scripts).map(|script| parse_script(&script));
-        let short_runs: Vec<ParsedScript> = stored.iter().cloned().chain(lab_runs).collect();
+        let short_runs: Vec<ParsedScript> = stored_runs.iter().cloned().chain(lab_runs).collect();
 
         let with_large_slots = self.lab.start_slots.iter().flat_map(|slot| {
             short_runs
@@ -180,7 +184,9 @@ impl<'a> CounterexampleSearch<'a> {
         let mut student_run =
             self.start(&playback.header, &playback.commands, MistakeLog::new()).finish_within(heartbeats);
         TOO_SLOW_MESSAGE.clone_into(&mut student_run.harm.as_mut()?.explanation);
-        student_run.mistakes.iter().any(|mistake| mistake.impact == Impact::Stall).then_some(student_run)
+
+        let has_stalled = student_run.mistakes.iter().any(|mistake| mistake.impact == Impact::Stall);
+        has_stalled.then_some(student_run)
     }
 
     /// Plays `lines`, and returns the run if it does harm.
@@ -194,20 +200,23 @@ impl<'a> CounterexampleSearch<'a> {
         &mut self,
         (header, lines): &ParsedScript,
         prefix_len: usize,
-        depth: usize,
-        states: usize,
+        max_depth: usize,
+        max_states: usize,
     ) -> Option<Playback> {
         let parse_request = |line: &String| {
             let (node, request) = line.strip_prefix("request n")?.split_once(' ')?;
             Some((NodeId(node.parse().ok()?), request.parse().ok()?))
         };
-        let fires = lines[prefix_len..].iter().filter(|line| line.starts_with("fire")).count() as u32;
-        let bounds =
-            Bounds { fires, ..Bounds::requests(lines[prefix_len..].iter().filter_map(parse_request).collect()) };
+
+        let timer_count = lines[prefix_len..].iter().filter(|line| line.starts_with("fire")).count() as u32;
+        let bounds = Bounds {
+            fires: timer_count,
+            ..Bounds::requests(lines[prefix_len..].iter().filter_map(parse_request).collect())
+        };
         let limits = Limits {
             invariants: REQUIRED_INVARIANTS.to_vec(),
-            states,
-            depth,
+            states: max_states,
+            depth: max_depth,
             threads: NonZero::<usize>::MIN,
             ..Limits::default()
         };
@@ -224,6 +233,7 @@ impl<'a> CounterexampleSearch<'a> {
 
     /// Plays a random prefix of a run, and continues with random steps.
     fn try_random_run(&mut self, (header, lines): &ParsedScript, seed: usize) -> Option<Playback> {
+        // Each call feeds the seed into the hasher again, which gives a reproducible sequence of numbers.
         let mut hasher = DefaultHasher::new();
         let mut random_below = |end: usize| {
             seed.hash(&mut hasher);
@@ -233,19 +243,20 @@ impl<'a> CounterexampleSearch<'a> {
         let mut playback = self.start(header, &lines[..=random_below(lines.len())], MistakeLog::new());
         for _ in 0..RANDOM_STEPS {
             let nodes: Vec<NodeId> = playback.running_nodes().collect();
-            let start = random_below(nodes.len());
-            let mut rotated_nodes = nodes.iter().cycle().skip(start).take(nodes.len());
+            let first_index = random_below(nodes.len());
+            let mut rotated_nodes = nodes.iter().cycle().skip(first_index).take(nodes.len());
             let leader = rotated_nodes.find(|node| playback.world.process(**node).leads().is_some());
 
             let network = playback.world.network();
-            let line = match (random_below(20), leader, network.get(random_below(network.len().max(1)))) {
-                (0, ..) | (_, None, None) => format!("request {} campaign", nodes[start]),
+            let roll = random_below(20);
+            let random_packet = network.get(random_below(network.len().max(1)));
+
+            let line = match (roll, leader, random_packet) {
+                (0, ..) | (_, None, None) => format!("request {} campaign", nodes[first_index]),
                 (1, Some(leader), _) => format!("fire {leader} Heartbeat"),
                 (2..6, Some(leader), _) | (_, Some(leader), None) => {
-                    format!(
-                        "request {leader} {}",
-                        self.lab.random_requests[random_below(self.lab.random_requests.len())]
-                    )
+                    let requests = self.lab.random_requests;
+                    format!("request {leader} {}", requests[random_below(requests.len())])
                 }
                 (6, _, Some(packet)) => packet_command("duplicate", packet),
                 // Never drop a `Prepare` or a `Promise`. A candidate doesn't retransmit, and `Playback::finish` expects
@@ -273,8 +284,9 @@ impl<'a> CounterexampleSearch<'a> {
 
             let mut lines = best.commands.clone();
             offset_from_end %= lines.len();
-            let is_needed = lines.remove(lines.len() - 1 - offset_from_end).contains(BEGIN_AT_REQUEST);
-            let shorter = if is_needed { None } else { self.try_run(&best.header, &lines) };
+            let is_slot_skip = lines.remove(lines.len() - 1 - offset_from_end).contains(BEGIN_AT_REQUEST);
+
+            let shorter = if is_slot_skip { None } else { self.try_run(&best.header, &lines) };
 
             // A waiting client only counts if the solution would serve it. Removing a membership change, for example,
             // can make a client wait even with the solution.
@@ -315,6 +327,7 @@ fn parse_stored_run(text: &str) -> ParsedScript {
 
 fn parse_script(text: &str) -> ParsedScript {
     let script = Script::parse(text).expect("the grader's own scripts are valid");
-    let lines = script.texts().1.into_iter().map(str::to_owned).collect();
+    let (_, commands) = script.texts();
+    let lines = commands.into_iter().map(str::to_owned).collect();
     (script.header, lines)
 }

@@ -1,5 +1,5 @@
 //! The harness that labs 7 to 12 share. It defines what the grader needs to know about a lab, collects the mistakes
-//! that a student's rules make, and runs the test cases.
+//! that a student's rules make, runs the test cases, and provides the ballots and votes that they use.
 
 use std::{
     mem,
@@ -84,9 +84,10 @@ impl MistakeLog {
     /// Checks a call that has just returned, and logs the mistake if there is one.
     pub(super) fn check(&self, find_mistake: impl FnOnce() -> Finding) {
         note_rule_call();
-        if let Some(mistakes) = &self.mistakes {
-            lock(mistakes)
-                .extend(find_mistake().map(|(impact, text)| Mistake { text: format!("{} {text}", self.node), impact }));
+        let Some(mistakes) = &self.mistakes else { return };
+
+        if let Some((impact, text)) = find_mistake() {
+            lock(mistakes).push(Mistake { text: format!("{} {text}", self.node), impact });
         }
     }
 
@@ -99,8 +100,7 @@ impl MistakeLog {
 /// Runs a lab's cases and collects their results. A case is a sequence of direct calls to the rules, without a cluster.
 pub(super) struct Cases {
     mistake_log: MistakeLog,
-    /// The number of cases run so far.
-    pub(super) count: usize,
+    pub(super) case_count: usize,
     /// The description and the first mistake of each failed case.
     pub(super) failed: Vec<(String, Mistake)>,
     /// Scripts for runs that reach the first few failed cases.
@@ -114,10 +114,12 @@ impl Cases {
 
     const MAX_SCRIPTS: usize = 4;
 
-    /// Runs all cases of `lab` against `rules`.
     pub(super) fn run_all(lab: &Lab, rules: &Rules) -> Self {
-        let mut cases = Self { mistake_log: MistakeLog::new(), count: 0, failed: Vec::new(), scripts: Vec::new() };
-        (lab.run_cases)(&(lab.instrument)(rules.clone(), cases.mistake_log.clone()), &mut cases);
+        let mut cases = Self { mistake_log: MistakeLog::new(), case_count: 0, failed: Vec::new(), scripts: Vec::new() };
+        let instrumented_rules = (lab.instrument)(rules.clone(), cases.mistake_log.clone());
+        (lab.run_cases)(&instrumented_rules, &mut cases);
+
+        // Clear the current case, so that a later panic or hang isn't blamed on it.
         set_current_case(String::new);
         cases
     }
@@ -149,15 +151,17 @@ impl Cases {
 
     /// Like [`run`](Self::run), but `calls` may also return a mistake that only shows once all calls have been made.
     pub(super) fn run_with_final_check(&mut self, describe: impl Fn() -> String, calls: impl FnOnce() -> Finding) {
-        if self.failed.len() < Self::MAX_FAILED_CASES {
-            self.count += 1;
-            set_current_case(&describe);
-            let final_finding = calls();
-            self.mistake_log.check(|| final_finding);
-
-            let first_mistake = self.mistake_log.take().into_iter().find(|mistake| mistake.impact != Impact::Delay);
-            self.failed.extend(first_mistake.map(|mistake| (describe(), mistake)));
+        if self.failed.len() >= Self::MAX_FAILED_CASES {
+            return;
         }
+
+        self.case_count += 1;
+        set_current_case(&describe);
+        let final_finding = calls();
+        self.mistake_log.check(|| final_finding);
+
+        let first_mistake = self.mistake_log.take().into_iter().find(|mistake| mistake.impact != Impact::Delay);
+        self.failed.extend(first_mistake.map(|mistake| (describe(), mistake)));
     }
 }
 
@@ -189,7 +193,8 @@ pub(super) fn nth_ballot(index: usize) -> Ballot {
 /// Returns the vote that the cases use for `slot` in the [`nth_ballot`]. The values follow no order that a rule could
 /// exploit, and include no-ops and a duplicate command.
 pub(super) fn case_vote(slot: u64, ballot_index: usize) -> Vote {
-    let letter = [['x', 'z', 'y'], ['w', '-', 'v'], ['-', 'x', 'u']][slot as usize % 3][ballot_index % 3];
+    let letters_by_slot = [['x', 'z', 'y'], ['w', '-', 'v'], ['-', 'x', 'u']];
+    let letter = letters_by_slot[slot as usize % 3][ballot_index % 3];
     let value = if letter == '-' { Entry::Noop } else { Entry::Command(Command::Letter(letter)) };
     Vote { ballot: nth_ballot(ballot_index), value }
 }

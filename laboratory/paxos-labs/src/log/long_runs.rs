@@ -1,7 +1,8 @@
 //! Generates scripts for long runs and for runs with large numbers. The grader uses them to show a mistake that the
 //! cases have found but that no stored run triggers.
 //!
-//! Most functions here return script commands as text, one command per line.
+//! Most functions here return script commands as text, one command per line. In a script, `n1` is a node, `b2.1` a
+//! ballot, `s0` a slot, and `q1` a question (a leader's request to confirm that it still leads).
 
 use paxos_messages::Ballot;
 
@@ -37,9 +38,9 @@ pub(super) fn elect(leader: usize, nodes: &[usize]) -> String {
 
 /// Elects n1 and gets `count` commands chosen with votes from only n1 and n2.
 pub(super) fn choose_without_n3(count: usize) -> String {
-    let choose =
+    let choose_slot =
         |slot| format!("request n1 propose {}\n{}", ['u', 'v', 'w'][slot % 3], exchange(1, &[2], ACCEPT_EXCHANGE));
-    elect(1, &[2]) + &repeat_indexed(count, choose)
+    elect(1, &[2]) + &repeat_indexed(count, choose_slot)
 }
 
 /// Returns two scripts in which a new leader must take over `count` slots. In the second, n2 has already promised a
@@ -50,36 +51,39 @@ pub(super) fn takeover_scripts(count: usize) -> Vec<String> {
         elect(3, &[2]).replace("Prepare", "Prepare b2")
     );
     [String::new(), elect(1, &[2])]
-        .map(|between| full_script("3", &(choose_without_n3(count) + &between + &failover)))
+        .map(|reelection| full_script("3", &(choose_without_n3(count) + &reelection + &failover)))
         .to_vec()
 }
 
-/// Prepends some history to a run: n1 is elected in `round`, and all nodes execute `slots` commands. If `with_reads` is
-/// set, n1 also serves a read after each command. The run's own ballots, slots and questions are renumbered to match.
-pub(super) fn with_history(lines: &[String], round: usize, slots: usize, with_reads: bool) -> Vec<String> {
+/// Prepends some history to a run: n1 is elected in `round`, and all nodes execute `slot_count` commands. If
+/// `with_reads` is set, n1 also serves a read after each command. The run's own ballots, slots and questions are
+/// renumbered to match.
+pub(super) fn with_history(lines: &[String], round: usize, slot_count: usize, with_reads: bool) -> Vec<String> {
     let read = |slot| if with_reads { format!("request n1 read {}\n", 100 + slot) } else { String::new() };
     let history = "request n1 campaign\nstabilize\n".repeat(round)
-        + &repeat_indexed(slots, |slot| format!("request n1 propose w\n{}stabilize\n", read(slot)))
+        + &repeat_indexed(slot_count, |slot| format!("request n1 propose w\n{}stabilize\n", read(slot)))
         + "fire n1 Heartbeat\nstabilize\n";
 
     // If the run starts by electing n1, skip that campaign, because n1 is already the leader.
     let skipped_campaigns = usize::from(lines.first().is_some_and(|line| line == "request n1 campaign"));
+    let round_offset = (round - skipped_campaigns) as u64;
+
     let renumber = |word: &str| {
         let number = |prefix| word.strip_prefix(prefix)?.parse::<usize>().ok();
-        let ballot = word.strip_prefix('b').and_then(|ballot| ballot.split_once('.'));
-        let ballot = ballot.and_then(|(old_round, node)| {
-            Some(crate::large_cases::ballot(old_round.parse().ok()?, node.parse().ok()?))
-        });
-        let ballot = ballot.map(|old_ballot| {
-            Ballot { round: old_ballot.round + (round - skipped_campaigns) as u64, ..old_ballot }.to_string()
-        });
-        let slot = number('s').map(|slot| format!("s{}", slot + slots));
-        let question = number('q').filter(|_| with_reads).map(|question| format!("q{}", question + slots));
+        let ballot = parse_ballot(word).map(|old| Ballot { round: old.round + round_offset, ..old }.to_string());
+        let slot = number('s').map(|slot| format!("s{}", slot + slot_count));
+        let question = number('q').filter(|_| with_reads).map(|question| format!("q{}", question + slot_count));
         ballot.or(slot).or(question)
     };
 
     let lines = lines[skipped_campaigns..].iter().map(|line| replace_words(line, renumber));
     history.lines().map(str::to_owned).chain(lines).collect()
+}
+
+/// Parses a word such as `b2.1`.
+fn parse_ballot(word: &str) -> Option<Ballot> {
+    let (round, node) = word.strip_prefix('b')?.split_once('.')?;
+    Some(crate::large_cases::ballot(round.parse().ok()?, node.parse().ok()?))
 }
 
 /// Shifts a run so that its log starts at `first_slot`.
@@ -120,22 +124,22 @@ fn duel_scripts(low: Ballot, high: Ballot) -> [String; 4] {
     let node_count = old_leader.max(new_leader).max(3) | 1; // rounded up to an odd number
     let others: Vec<usize> = (1..=node_count).filter(|node| ![old_leader, new_leader].contains(node)).collect();
 
-    let [(old_campaign, old_promises), (new_campaign, new_promises)] =
-        [(old_leader, low, &others[..node_count / 2]), (new_leader, high, &others[node_count / 2 - 1..])].map(
-            |(leader, ballot, voters)| {
-                let campaign = format!("request n{leader} campaign in round {}\n", ballot.round);
-                (campaign, exchange(leader, voters, ["Prepare", "Promise"]))
-            },
-        );
+    // Each leader forms a majority with its voters, and the two groups of voters share one node.
+    let old_voters = &others[..node_count / 2];
+    let new_voters = &others[node_count / 2 - 1..];
+
+    let campaign = |leader: usize, ballot: Ballot| format!("request n{leader} campaign in round {}\n", ballot.round);
+    let old_campaign = campaign(old_leader, low);
+    let new_campaign = campaign(new_leader, high);
+    let old_promises = exchange(old_leader, old_voters, ["Prepare", "Promise"]);
+    let new_promises = exchange(new_leader, new_voters, ["Prepare", "Promise"]);
+
     let propose_x = format!("request n{old_leader} propose x\n");
-    let choose_y = format!(
-        "request n{new_leader} propose y\n{}",
-        exchange(new_leader, &others[node_count / 2 - 1..], ACCEPT_EXCHANGE)
-    );
+    let choose_y = format!("request n{new_leader} propose y\n{}", exchange(new_leader, new_voters, ACCEPT_EXCHANGE));
     let leader_replaced = format!("{old_campaign}{old_promises}{propose_x}{new_campaign}{new_promises}{choose_y}");
 
     [
-        // The old leader receives a mark from the new one, or takes over again.
+        // The old leader hears from the new one which slots are chosen, or takes over again.
         format!("{leader_replaced}fire n{new_leader} Heartbeat\ndeliver n{new_leader} n{old_leader} Heartbeat\n"),
         format!("{leader_replaced}deliver n{new_leader} n{old_leader} Prepare\nrequest n{old_leader} campaign\n"),
         // The old leader's `Prepare` is delayed, or only its `Accept` is.

@@ -1,5 +1,7 @@
 //! Grades lab 12, which asks who votes in a slot.
 //!
+//! A membership change takes effect α slots after the slot in which it is chosen. α is also called the *window*.
+//!
 //! A node may return the voters for slot s as soon as nothing that it learns later can change them, and must return
 //! them once it has learned all slots up to s − α. If the number of voters is even, an answer may treat promises from
 //! half of them as enough, because that half intersects every majority.
@@ -24,6 +26,8 @@ use crate::{
     large_cases::{LENGTHS, SeededRng},
 };
 
+use SlotState::{Empty, Learned, Voted};
+
 pub(super) const LAB: Lab = Lab {
     name: "members",
     instrument,
@@ -37,7 +41,7 @@ pub(super) const LAB: Lab = Lab {
 };
 
 /// Returns scripts in which a membership change is followed by `count` commands. Either the old voters or the new ones
-/// are the first to vote for each command.
+/// are the first to vote for each command. A `count` of 1 also adds the [`non_voter_elections`].
 fn long_scripts(count: usize) -> Vec<String> {
     let make_script = |(window, early_voters): (usize, [usize; 2])| {
         let change = format!("request n1 propose members 1: n4 n5 n6, window {window}\nstabilize\n");
@@ -47,7 +51,8 @@ fn long_scripts(count: usize) -> Vec<String> {
     };
 
     let changes = [(1, [2, 3]), (count, [2, 3]), (count, [4, 5])].into_iter().filter(|(window, _)| *window <= 32);
-    changes.map(make_script).chain((1..=12).filter(|_| count == 1).flat_map(non_voter_elections)).collect()
+    let elections = (1..=12).filter(|_| count == 1).flat_map(non_voter_elections);
+    changes.map(make_script).chain(elections).collect()
 }
 
 /// Returns two scripts in which a non-voter campaigns. In the first, only the voters that are missing a chosen value
@@ -60,6 +65,7 @@ fn non_voter_elections(voter_count: usize) -> [String; 2] {
     let choose_x =
         format!("{}request n1 propose x\n{}", elect(1, &majority[1..]), exchange(1, &majority[1..], ACCEPT_EXCHANGE));
     let crashes = repeat_indexed(minority.len(), |index| format!("crash n{}\n", minority[index]));
+
     [choose_x + &elect(non_voter, minority), crashes + &elect(non_voter, majority)].map(|commands| {
         full_script(
             &format!("{non_voter}\noption members {voter_count}"),
@@ -79,7 +85,10 @@ fn stall_script(slot: Slot, log: &Log<'_>, alpha: u64, returned: Option<NodeSet>
     // Keep as few of the returned voters running as possible.
     let candidates = correct.difference(returned).iter().chain(correct.intersection(returned));
     let running: NodeSet = candidates.take(correct.len() / 2 + 1).collect();
-    let leader = running.iter().next().filter(|_| 2 * running.intersection(returned).len() <= returned.len())?;
+    if 2 * running.intersection(returned).len() > returned.len() {
+        return None;
+    }
+    let leader = running.iter().next()?;
 
     let change_in = |index: usize| log.chosen.get(&Slot(index as u64)).and_then(new_voters);
     let node_count =
@@ -88,8 +97,10 @@ fn stall_script(slot: Slot, log: &Log<'_>, alpha: u64, returned: Option<NodeSet>
         let command = change_in(index).map_or(Command::Letter('x'), |voters| Command::Members { voters, window: 0 });
         format!("request {leader} propose {command}\nstabilize\n")
     });
+
     let crashes =
         join_or(NodeSet::first(node_count).difference(running).iter().map(|node| format!("crash {node}\n")), "", "");
+
     Some(full_script(
         &format!("{node_count}\noption acceptors {}\noption window {alpha}", log.first_voters.len()),
         &format!("request {leader} campaign\nstabilize\n{commands}{crashes}request {leader} propose y\n"),
@@ -107,28 +118,33 @@ fn instrument(rules: Rules, mistake_log: MistakeLog) -> Rules {
         },
         move |voters, promised| {
             let is_allowed = may_propose(voters, promised);
-            may_propose_log.check(|| match 2 * voters.intersection(promised).len() {
-                doubled_promises if is_allowed && doubled_promises < voters.len() => Some((
-                    Unsafe,
-                    format!(
-                        "treated promises from {} as a quorum, although they cover only {} of the voters ({})",
-                        format_node_set(promised),
-                        doubled_promises / 2,
-                        format_node_set(voters)
-                    ),
-                )),
-                doubled_promises if !is_allowed && doubled_promises > voters.len() => {
-                    let [promised, voters] = [promised, voters].map(format_node_set);
-                    Some((
-                        Stall,
-                        format!("kept waiting, although promises from {promised} are a quorum of the voters {voters}"),
-                    ))
-                }
-                _ => None,
-            });
+            may_propose_log.check(|| check_may_propose(voters, promised, is_allowed));
             is_allowed
         },
     )
+}
+
+/// Checks whether the student's rule was right to allow or forbid proposing. With promises from exactly half of the
+/// voters, both results are correct.
+fn check_may_propose(voters: NodeSet, promised: NodeSet, is_allowed: bool) -> Finding {
+    let promise_count = voters.intersection(promised).len();
+
+    if is_allowed && 2 * promise_count < voters.len() {
+        let text = format!(
+            "treated promises from {} as a quorum, although they cover only {} of the voters ({})",
+            format_node_set(promised),
+            promise_count,
+            format_node_set(voters)
+        );
+        return Some((Unsafe, text));
+    }
+
+    if !is_allowed && 2 * promise_count > voters.len() {
+        let [promised, voters] = [promised, voters].map(format_node_set);
+        let text = format!("kept waiting, although promises from {promised} are a quorum of the voters {voters}");
+        return Some((Stall, text));
+    }
+    None
 }
 
 /// Checks the voters that the student's rule has `returned` for `slot`.
@@ -146,13 +162,13 @@ fn check_voters(slot: Slot, log: &Log<'_>, alpha: u64, returned: Option<NodeSet>
         .rev()
         .map(Slot)
         .find(|earlier| log.chosen.get(earlier).is_none_or(|value| new_voters(value).is_some()));
+    let deciding_change =
+        deciding_slot.map(|change_slot| (change_slot, log.chosen.get(&change_slot).and_then(new_voters)));
+
     let sets_returned_voters = |value: &Entry| new_voters(value) == Some(returned);
     let later_change = log.chosen.range(Slot(end)..).find(|(_, value)| sets_returned_voters(value));
 
-    let reason = match (
-        deciding_slot.map(|change_slot| (change_slot, log.chosen.get(&change_slot).and_then(new_voters))),
-        later_change,
-    ) {
+    let reason = match (deciding_change, later_change) {
         (Some((change_slot, None)), _)
             if log.votes.get(&change_slot).is_some_and(|vote| sets_returned_voters(&vote.value)) =>
         {
@@ -184,13 +200,21 @@ fn check_voters(slot: Slot, log: &Log<'_>, alpha: u64, returned: Option<NodeSet>
     Some((Unsafe, format!("used {} as the voters for {slot}, although {reason}", format_node_set(returned))))
 }
 
-/// Describes the arguments of `may_propose`.
 fn describe_promises(voters: NodeSet, promised: NodeSet) -> String {
     format!(
         "the voters are {}, and the leader has promises from {}",
         format_node_set(voters),
         format_node_set(promised)
     )
+}
+
+/// What a node knows about one slot in a test case. `Some` holds the voters that a membership change sets, and `None`
+/// stands for any other value.
+#[derive(Clone, Copy, PartialEq)]
+enum SlotState {
+    Empty,
+    Voted(Option<NodeSet>),
+    Learned(Option<NodeSet>),
 }
 
 fn run_cases(rules: &Rules, cases: &mut Cases) {
@@ -203,6 +227,7 @@ fn run_cases(rules: &Rules, cases: &mut Cases) {
             cases.run(describe, || _ = (rules.may_propose)(voters, promised));
         }
     }
+
     for (_, mut rng) in SeededRng::for_lengths(200) {
         let [voters, promised] =
             [(); 2].map(|()| (1..=12).filter(|_| rng.below(2) == 0).map(NodeId).collect::<NodeSet>());
@@ -214,62 +239,60 @@ fn run_cases(rules: &Rules, cases: &mut Cases) {
         });
     }
 
-    // Test `voters` with all short logs. For each slot, a pair says whether the node has learned the value or only
-    // voted for it, and which voters the value sets.
-    let slot_states = [(true, None), (true, Some(new)), (false, None), (false, Some(new)), (true, Some(newer))];
-    for slots in sequences(4, |_| slot_states.map(Some).into_iter().chain([None]).collect()) {
+    // Test `voters` with all short logs.
+    let slot_states = [Learned(None), Learned(Some(new)), Voted(None), Voted(Some(new)), Learned(Some(newer)), Empty];
+    for slots in sequences(4, |_| slot_states.to_vec()) {
         for alpha in 1..=3 {
-            run_voters_cases(rules, cases, &slots, alpha, false);
-            if slots.get(1) == Some(&Some((true, None))) {
-                run_voters_cases(rules, cases, &slots, alpha, true);
+            run_voters_cases(rules, cases, &slots, alpha, None);
+            if slots.get(1) == Some(&Learned(None)) {
+                run_voters_cases(rules, cases, &slots, alpha, Some(Slot(1)));
             }
         }
     }
 
     // A change can also restore the initial voters, repeat the current ones, or alter their number.
     let changes = [new, old, newer, NodeSet::first(5), NodeSet::first(2), new.with(NodeId(1))];
-    for slots in sequences(3, |_| changes.map(|voters| Some((true, Some(voters)))).to_vec()) {
-        run_voters_cases(rules, cases, &slots, 1, false);
+    for slots in sequences(3, |_| changes.map(|voters| Learned(Some(voters))).to_vec()) {
+        run_voters_cases(rules, cases, &slots, 1, None);
     }
 
     // Test long logs, first with regular patterns and then at random.
     for length in LENGTHS {
-        let one_early_change: Vec<_> = (0..length).map(|slot| Some((true, (slot == 0).then_some(new)))).collect();
-        let only_changes: Vec<_> = (0..length).map(|slot| Some((true, Some(changes[slot % changes.len()])))).collect();
-        run_voters_cases(rules, cases, &one_early_change, 2, false);
-        run_voters_cases(rules, cases, &only_changes, 2, false);
+        let one_early_change: Vec<_> = (0..length).map(|slot| Learned((slot == 0).then_some(new))).collect();
+        let only_changes: Vec<_> = (0..length).map(|slot| Learned(Some(changes[slot % changes.len()]))).collect();
+        run_voters_cases(rules, cases, &one_early_change, 2, None);
+        run_voters_cases(rules, cases, &only_changes, 2, None);
     }
+
     for (length, mut rng) in SeededRng::for_lengths(12) {
         let change_odds = rng.pick(&[2, 8, 10 * length]);
         let hole_odds = rng.pick(&[4, length, 10 * length]);
         let random_slot = |slot| {
             let change = (slot == 0 || rng.below(change_odds) == 0).then(|| rng.pick(&changes));
             if slot > length / 2 && rng.below(hole_odds) == 0 {
-                rng.pick(&[None, Some((false, change))])
+                rng.pick(&[Empty, Voted(change)])
             } else {
-                Some((true, change))
+                Learned(change)
             }
         };
+
         let slots: Vec<_> = (0..length).map(random_slot).collect();
-        run_voters_cases(rules, cases, &slots, rng.pick(&[1, 2, 4, 9, length as u64]), false);
+        let alpha = rng.pick(&[1, 2, 4, 9, length as u64]);
+        run_voters_cases(rules, cases, &slots, alpha, None);
     }
 }
 
 /// Builds the log that `slots` describes, and runs a `voters` case for every slot up to α past its end.
 ///
-/// With `has_lost_vote`, the node has voted for a membership change in s1 but learned a different value there.
-fn run_voters_cases(
-    rules: &Rules,
-    cases: &mut Cases,
-    slots: &[Option<(bool, Option<NodeSet>)>],
-    alpha: u64,
-    has_lost_vote: bool,
-) {
+/// In `lost_vote_slot`, the node has voted for a membership change but learned a different value.
+fn run_voters_cases(rules: &Rules, cases: &mut Cases, slots: &[SlotState], alpha: u64, lost_vote_slot: Option<Slot>) {
     let mut votes = BTreeMap::new();
     let mut chosen = BTreeMap::new();
     let mut descriptions = Vec::new();
     for (slot, slot_state) in Slot(0).and_later().zip(slots) {
-        let Some((is_learned, voters)) = *slot_state else { continue };
+        let (Voted(voters) | Learned(voters)) = *slot_state else { continue };
+        let is_learned = matches!(slot_state, Learned(_));
+
         let filler = if slot.0 % 2 == 0 { Entry::Command(Command::Letter('x')) } else { Entry::Noop };
         let value = voters.map_or(filler, |voters| Entry::Command(Command::Members { voters, window: alpha }));
         let value_text =
@@ -278,7 +301,7 @@ fn run_voters_cases(
 
         if is_learned {
             chosen.insert(slot, value);
-            if has_lost_vote && slot == Slot(1) {
+            if lost_vote_slot == Some(slot) {
                 let value = Entry::Command(Command::Members { voters: NodeSet::only(NodeId(9)), window: alpha });
                 votes.insert(slot, Vote { ballot: BALLOTS[0], value });
                 descriptions.push("where it had voted for a change to n9 that was not chosen".to_owned());
@@ -290,9 +313,10 @@ fn run_voters_cases(
 
     let first_hole = Slot(0).and_later().find(|slot| !chosen.contains_key(slot)).unwrap_or(Slot::END);
     let log = Log { first_voters: NodeSet::first(3), votes: &votes, chosen: &chosen, first_hole };
-    let knowledge = shorten_to_rows(&join_or(descriptions.iter(), ", ", "has an empty log"), 2);
+    let log_description = shorten_to_rows(&join_or(descriptions.iter(), ", ", "has an empty log"), 2);
+
     for slot in (0..=slots.len() as u64 + alpha).map(Slot) {
-        let describe = || format!("α is {alpha} and the node, which {knowledge}, needs the voters for {slot}");
+        let describe = || format!("α is {alpha} and the node, which {log_description}, needs the voters for {slot}");
         cases.run_with_script(
             describe,
             || (rules.voters)(slot, &log, alpha),

@@ -1,6 +1,7 @@
 //! Grades lab 10, which asks how to execute a retried command only once.
 //!
-//! A reply is checked only if a client could receive it.
+//! The replicated state is a text, to which each command appends a letter. A command is identified by its client and
+//! number, so `A2:y` is client A's second command. A reply is checked only if a client could receive it.
 
 use paxos_lab_log::{Numbered, Rules};
 
@@ -32,15 +33,16 @@ struct Execution {
     circumstances: &'static str,
 }
 
+/// Wraps the student's rules so that every call is checked against the grader's own list of executions.
 fn instrument(rules: Rules, mistake_log: MistakeLog) -> Rules {
     let Rules { table, apply, restore, .. } = rules;
     let snapshot_log = mistake_log.clone();
     Rules::correct().once(
         (table, Vec::<Execution>::new()),
         move |(table, executions), is_leader, command, text| {
-            let original = executions.iter().position(|execution| execution.command == command);
+            let original_index = executions.iter().position(|execution| execution.command == command);
             let mut expected_text = text.clone();
-            if original.is_none() {
+            if original_index.is_none() {
                 expected_text.push(command.letter);
                 let circumstances = if is_leader { "" } else { ", having first executed it as a follower" };
                 executions.push(Execution { command, reply: expected_text.clone(), circumstances });
@@ -48,28 +50,29 @@ fn instrument(rules: Rules, mistake_log: MistakeLog) -> Rules {
 
             let reply = apply(table, is_leader, command, text);
             let call = ApplyCall {
-                history: &executions[original.unwrap_or(executions.len() - 1)..],
-                is_duplicate: original.is_some(),
+                history: &executions[original_index.unwrap_or(executions.len() - 1)..],
+                is_duplicate: original_index.is_some(),
             };
             mistake_log.check(|| {
-                call.check_text(text, &expected_text).or_else(|| call.check_reply(reply.as_ref()).filter(|_| is_leader))
+                let check_reply = || if is_leader { call.check_reply(reply.as_ref()) } else { None };
+                call.check_text(text, &expected_text).or_else(check_reply)
             });
             reply
         },
         move |(table, executions), text| {
             let mut table = table.clone();
-            let mut restored = text.to_owned();
-            restore(&mut table, &mut restored);
+            let mut restored_text = text.to_owned();
+            restore(&mut table, &mut restored_text);
+
             snapshot_log.check(|| {
-                (restored != text).then(|| {
-                    (Harmful(describe_wrong_text(&restored, text)), "saved a different text in its snapshot".to_owned())
-                })
+                let harm = || Harmful(describe_wrong_text(&restored_text, text));
+                (restored_text != text).then(|| (harm(), "saved a different text in its snapshot".to_owned()))
             });
 
             let executions = executions
                 .iter()
                 .map(|execution| Execution { circumstances: ", after resuming from a snapshot", ..execution.clone() });
-            ((table, executions.collect()), restored)
+            ((table, executions.collect()), restored_text)
         },
     )
 }
@@ -94,10 +97,9 @@ struct ApplyCall<'a> {
 impl ApplyCall<'_> {
     /// Returns a later command from the same client, if one has been executed.
     fn later_command(&self) -> Option<Numbered> {
-        self.history[1..]
-            .iter()
-            .map(|execution| execution.command)
-            .find(|later| later.client == self.history[0].command.client)
+        let client = self.history[0].command.client;
+        let mut later_commands = self.history[1..].iter().map(|execution| execution.command);
+        later_commands.find(|command| command.client == client)
     }
 
     /// Checks the node's text after the call.
@@ -123,6 +125,7 @@ impl ApplyCall<'_> {
         let Execution { command, reply: expected, .. } = &self.history[0];
         let client = command.client;
         let duplicate_prefix = if self.is_duplicate { "a duplicate of " } else { "" };
+
         match reply {
             _ if reply == Some(expected) || self.later_command().is_some() => None,
             Some(reply) => Some((
@@ -160,12 +163,15 @@ fn deliver(client: char, number: u64) -> Event {
 fn next_events(events: &[Event]) -> Vec<Event> {
     let mut successors: Vec<Event> =
         [Event::BecomeLeader, Event::Snapshot].into_iter().filter(|event| !events.contains(event)).collect();
-    let clients = match events.iter().filter(|event| matches!(event, Event::Deliver(_))).count() {
+
+    let delivery_count = events.iter().filter(|event| matches!(event, Event::Deliver(_))).count();
+    let clients = match delivery_count {
         0 => "A", // logs that start with B are the same apart from the names
         1..6 => "AB",
         _ => return Vec::new(),
     };
 
+    // A client can retry any of its commands or send its next one.
     for client in clients.chars() {
         let sent_count = (1..).take_while(|number| events.contains(&deliver(client, *number))).count() as u64;
         successors.extend((1..=sent_count + 1).map(|number| deliver(client, number)));
@@ -205,9 +211,10 @@ fn late_duplicates(length: usize) -> [Vec<Event>; 3] {
     let same_client = (2..=length as u64).flat_map(|number| [deliver('A', number); 2]).collect();
     let other_client = (1..=length as u64).map(|number| deliver('B', number)).collect();
     let many_clients = ('B'..='Z').take(length).map(|client| deliver(client, 1)).collect();
-    [same_client, other_client, many_clients].map(|between: Vec<Event>| {
-        let duplicates = [deliver('A', 1), between[between.len() - 1]];
-        [&[Event::BecomeLeader, duplicates[0]], &between[..], &duplicates, &[Event::Snapshot], &duplicates].concat()
+
+    [same_client, other_client, many_clients].map(|intervening: Vec<Event>| {
+        let duplicates = [deliver('A', 1), intervening[intervening.len() - 1]];
+        [&[Event::BecomeLeader, duplicates[0]], &intervening[..], &duplicates, &[Event::Snapshot], &duplicates].concat()
     })
 }
 

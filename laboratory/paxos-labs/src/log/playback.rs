@@ -1,4 +1,5 @@
-//! Plays one run with a student's rules, and detects whether it harms a client.
+//! Plays one run with a student's rules, and detects whether it harms a client. A run is a list of script commands,
+//! which are applied one at a time to a simulated cluster (a [`World`]).
 
 use std::collections::BTreeMap;
 
@@ -80,7 +81,7 @@ impl Playback {
         }
     }
 
-    /// Returns the mistake that best explains the harm.
+    /// Returns the first of the mistakes whose impact best matches the harm.
     pub(super) fn cause(&self) -> Option<&Mistake> {
         let harm = self.harm.as_ref()?;
         self.mistakes.iter().min_by_key(|mistake| match mistake.impact {
@@ -104,11 +105,14 @@ impl Playback {
     /// The run may have been recorded with a different answer, so a message may carry other values than the command
     /// specifies. In that case the command is retried without the values.
     pub(super) fn apply(&mut self, line: &str) {
-        if self.harm.is_none() && !self.try_apply(line) && !line.starts_with("request") {
-            // Keep the verb, both nodes, the message type and the ballot. `Accept` and `Accepted` also have a slot.
-            let word_count = if line.contains(" Accept") { 6 } else { 5 };
-            self.try_apply(&line.split(' ').take(word_count).collect::<Vec<_>>().join(" "));
+        if self.harm.is_some() || self.try_apply(line) || line.starts_with("request") {
+            return;
         }
+
+        // Keep the verb, both nodes, the message type and the ballot. `Accept` and `Accepted` also have a slot.
+        let word_count = if line.contains(" Accept") { 6 } else { 5 };
+        let without_values = line.split(' ').take(word_count).collect::<Vec<_>>().join(" ");
+        self.try_apply(&without_values);
     }
 
     /// Executes a command exactly as written, and returns whether it was possible.
@@ -127,6 +131,7 @@ impl Playback {
             Happening::Delivered(packet) | Happening::Dropped(packet) => _ = first_packet.get_or_insert(packet.clone()),
             _ => {}
         };
+
         let Ok(replayed) = script.replay_judged(self.world.clone(), &REQUIRED_INVARIANTS, &mut observer) else {
             return false;
         };
@@ -144,12 +149,14 @@ impl Playback {
 
         // Record the full text of the message, because `line` may give only a prefix.
         let verb = ["deliver", "duplicate", "drop"].into_iter().find(|verb| line.starts_with(verb));
-        self.commands.push(
-            verb.zip(first_packet).map_or_else(|| line.to_owned(), |(verb, packet)| packet_command(verb, &packet)),
-        );
+        self.commands.push(match (verb, first_packet) {
+            (Some(verb), Some(packet)) => packet_command(verb, &packet),
+            _ => line.to_owned(),
+        });
+
+        let violated_invariant = replayed.violated.first().map(|(invariant, _)| *invariant);
         self.world = replayed.world;
-        self.harm =
-            self.harm_of_step(replayed.violated.first().map(|(invariant, _)| *invariant), &outputs, &new_mistakes);
+        self.harm = self.harm_of_step(violated_invariant, &outputs, &new_mistakes);
         self.mistakes.extend(new_mistakes);
 
         for (node, output) in &outputs {
@@ -176,11 +183,10 @@ impl Playback {
         outputs: &[(NodeId, Output)],
         new_mistakes: &[Mistake],
     ) -> Option<Harm> {
-        let new_harm = |is_waiting, explanation| Harm { explanation, invariant, is_waiting, ending: Vec::new() };
+        let new_harm = |explanation| Harm { explanation, invariant, is_waiting: false, ending: Vec::new() };
         if let Some(invariant) = invariant {
             let explanation = self.explain_violation(invariant, outputs);
             return Some(new_harm(
-                false,
                 explanation.unwrap_or_else(|| format!("As a result, the run violates {invariant}.")),
             ));
         }
@@ -196,8 +202,8 @@ impl Playback {
         });
 
         new_mistakes.iter().find_map(|mistake| match &mistake.impact {
-            Impact::Harmful(explanation) => Some(new_harm(false, explanation.clone())),
-            Impact::Stall => Some(new_harm(true, rejection.clone()?)),
+            Impact::Harmful(explanation) => Some(new_harm(explanation.clone())),
+            Impact::Stall => Some(Harm { is_waiting: true, ..new_harm(rejection.clone()?) }),
             Impact::Unsafe | Impact::Delay => None,
         })
     }
@@ -261,24 +267,25 @@ impl Playback {
         self.finish_within(MAX_HEARTBEATS)
     }
 
-    /// Like [`finish`](Self::finish), but with at most `heartbeats` heartbeats.
-    pub(super) fn finish_within(mut self, heartbeats: usize) -> Self {
+    /// Like [`finish`](Self::finish), but with at most `max_heartbeats` heartbeats.
+    pub(super) fn finish_within(mut self, max_heartbeats: usize) -> Self {
         let command_count = self.commands.len();
         let mut ending = vec!["stabilize".to_owned()];
         let mut last_progress = None;
 
-        for round in 0..=heartbeats {
+        for round in 0..=max_heartbeats {
             while let Some(line) = self.next_delivery().filter(|_| self.harm.is_none()) {
                 assert!(self.try_apply(&line), "a message in flight can arrive");
             }
             let Some(explanation) = self.describe_waiting_client().filter(|_| self.harm.is_none()) else { break };
 
-            let executed: u64 = self.running_nodes().map(|node| self.world.process(node).delivered().0).sum();
-            let progress = (executed, self.pending_reads.len());
+            let executed_slots: u64 = self.running_nodes().map(|node| self.world.process(node).delivered().0).sum();
+            let progress = (executed_slots, self.pending_reads.len());
             let made_progress = last_progress.replace(progress).is_some_and(|previous| previous != progress);
-            if round == heartbeats {
+            if round == max_heartbeats {
                 // Only claim that the client waits forever if the last heartbeat changed nothing.
-                let still_waiting = || format!("As a result, a client is still waiting after {heartbeats} heartbeats.");
+                let still_waiting =
+                    || format!("As a result, a client is still waiting after {max_heartbeats} heartbeats.");
                 let explanation = if made_progress { still_waiting() } else { explanation };
                 self.commands.truncate(command_count);
                 self.harm = Some(Harm { explanation, invariant: None, is_waiting: true, ending });
@@ -288,6 +295,7 @@ impl Playback {
             if let Some(leader) = self.leader() {
                 let line = format!("fire {leader} Heartbeat");
                 self.apply(&line);
+                // One heartbeat is enough to show the student that the client is still waiting.
                 if round == 0 {
                     ending.extend([line, "stabilize".to_owned()]);
                 }
@@ -330,9 +338,11 @@ impl Playback {
         let ballot = self.world.process(leader).leads()?;
         let proposed =
             self.world.history().proposals().iter().filter(|(_, proposal_ballot, _)| *proposal_ballot == ballot);
-        let proposed = proposed.map(|(slot, _, value)| (*slot, value, "proposed"));
-        let expected = self.chosen_votes().map(|(slot, vote)| (slot, &vote.value, "chosen")).chain(proposed);
-        expected.filter(|(_, value, _)| **value != Entry::Noop).find_map(|(slot, value, status)| {
+        let proposed_values = proposed.map(|(slot, _, value)| (*slot, value, "proposed"));
+        let expected_values =
+            self.chosen_votes().map(|(slot, vote)| (slot, &vote.value, "chosen")).chain(proposed_values);
+
+        expected_values.filter(|(_, value, _)| **value != Entry::Noop).find_map(|(slot, value, status)| {
             let lagging_nodes: NodeSet =
                 self.running_nodes().filter(|node| self.world.process(*node).delivered() <= slot).collect();
             let outcome = match lagging_nodes.len() {

@@ -1,7 +1,8 @@
-//! Grades lab 11, which asks when a leader may serve a read.
+//! Grades lab 11, which asks when a leader may serve a read. For each read, the leader sends a numbered *question*,
+//! which asks the other nodes to confirm that it still leads.
 //!
-//! During its takeover, a leader may either reject a read or let it wait. It may also count itself towards the quorum
-//! without waiting for its own confirmation.
+//! During its *takeover*, while it hasn't yet executed the slots of earlier leaders, a leader may either reject a read
+//! or let it wait. It may also count itself towards the quorum without waiting for its own confirmation.
 
 use std::collections::BTreeMap;
 
@@ -38,8 +39,8 @@ pub(super) const LAB: Lab = Lab {
 /// that has been replaced.
 fn long_scripts(count: usize) -> Vec<String> {
     const QUESTION_EXCHANGE: [&str; 2] = ["Question", "Confirm"];
-    let reads = |leader| repeat_indexed(count, |read| format!("request n{leader} read {}\n", read + 1));
-    let mut scripts = vec![full_script("3", &(elect(1, &[2]) + &reads(1)))];
+    let request_reads = |leader| repeat_indexed(count, |read| format!("request n{leader} read {}\n", read + 1));
+    let mut scripts = vec![full_script("3", &(elect(1, &[2]) + &request_reads(1)))];
 
     // A read arrives at the start of a takeover, or just before its end.
     for chosen_count in [0, count - 1] {
@@ -56,7 +57,7 @@ fn long_scripts(count: usize) -> Vec<String> {
     }
 
     // A replaced leader gets a new read, followed by confirmations for its earlier reads.
-    let earlier_reads = format!("{}{}{}", elect(1, &[2]), reads(1), "deliver n1 n2 Question\n".repeat(count));
+    let earlier_reads = format!("{}{}{}", elect(1, &[2]), request_reads(1), "deliver n1 n2 Question\n".repeat(count));
     let replace_leader = format!("{}request n3 propose x\n{}", elect(3, &[2]), exchange(3, &[2], ACCEPT_EXCHANGE));
     scripts.push(full_script(
         "3",
@@ -75,7 +76,7 @@ fn long_scripts(count: usize) -> Vec<String> {
         let confirmations = exchange(1, minority, QUESTION_EXCHANGE).repeat(count);
         scripts.push(full_script(
             &node_count.to_string(),
-            &format!("request n1 campaign\nstabilize\n{replace_leader}{}{confirmations}", reads(1)),
+            &format!("request n1 campaign\nstabilize\n{replace_leader}{}{confirmations}", request_reads(1)),
         ));
     }
 
@@ -88,7 +89,15 @@ struct PendingRead {
     /// The number of the question that the leader sent for this read.
     question: u64,
     /// The nodes that have confirmed this question or a later one.
-    confirmed: NodeSet,
+    confirmed_by: NodeSet,
+}
+
+/// A node's reply to a question.
+#[derive(Clone, Copy)]
+struct Confirmation {
+    from: NodeId,
+    question: u64,
+    is_duplicate: bool,
 }
 
 fn instrument(rules: Rules, mistake_log: MistakeLog) -> Rules {
@@ -100,20 +109,21 @@ fn instrument(rules: Rules, mistake_log: MistakeLog) -> Rules {
             let step = on_read(reads, leader, read);
             mistake_log.check(|| check_step(leader, read, step));
             if step == Step::AskQuorum {
-                pending_reads.insert(read, PendingRead { question: leader.next_question, confirmed: NodeSet::EMPTY });
+                pending_reads
+                    .insert(read, PendingRead { question: leader.next_question, confirmed_by: NodeSet::EMPTY });
             }
             step
         },
         move |(reads, pending_reads), leader, from, question| {
             let served_reads = on_confirm(reads, leader, from, question);
             pending_reads.retain(|read, pending| {
-                let confirmed_before = pending.confirmed;
+                let confirmed_before = pending.confirmed_by;
                 if pending.question <= question {
-                    pending.confirmed.insert(from);
+                    pending.confirmed_by.insert(from);
                 }
 
                 let is_served = served_reads.contains(read);
-                let confirmation = (from, question, confirmed_before.contains(from));
+                let confirmation = Confirmation { from, question, is_duplicate: confirmed_before.contains(from) };
                 confirm_log.check(|| {
                     if is_served {
                         pending.check_served(leader, *read, confirmation)
@@ -140,29 +150,24 @@ fn check_step(leader: &Leader, read: ReadId, step: Step) -> Finding {
 }
 
 impl PendingRead {
-    /// Checks that the leader didn't serve this read too early. The last argument describes the confirmation that made
-    /// it serve the read.
-    fn check_served(
-        &self,
-        leader: &Leader,
-        read: ReadId,
-        (from, question, is_duplicate): (NodeId, u64, bool),
-    ) -> Finding {
+    /// Checks that the leader didn't serve this read too early when it received `confirmation`.
+    fn check_served(&self, leader: &Leader, read: ReadId, confirmation: Confirmation) -> Finding {
+        let Confirmation { from, question, is_duplicate } = confirmation;
         let circumstances = if leader.executed < leader.taken_over {
             format!("before it had executed {}, which it had taken over from an earlier leader", leader.executed)
-        } else if leader.is_quorum(self.confirmed.with(leader.id)) {
+        } else if leader.is_quorum(self.confirmed_by.with(leader.id)) {
             return None;
         } else if question < self.question {
             format!("when {from} replied to q{question}, a leadership check sent before this read started")
         } else if is_duplicate {
             format!(
                 "after a second reply from {from}, although only {} had replied to its leadership check",
-                format_node_set(self.confirmed)
+                format_node_set(self.confirmed_by)
             )
         } else {
             format!(
                 "when only {} had replied to a leadership check sent since this read started",
-                format_node_set(self.confirmed)
+                format_node_set(self.confirmed_by)
             )
         };
         Some((Unsafe, format!("served read {read} {circumstances}")))
@@ -170,9 +175,9 @@ impl PendingRead {
 
     /// Checks that the leader had a reason not to serve this read yet.
     fn check_not_served(&self, leader: &Leader, read: ReadId) -> Finding {
-        let is_due = leader.executed >= leader.taken_over && leader.is_quorum(self.confirmed);
+        let is_due = leader.executed >= leader.taken_over && leader.is_quorum(self.confirmed_by);
         is_due.then(|| {
-            let majority = format_node_set(self.confirmed);
+            let majority = format_node_set(self.confirmed_by);
             (Delay, format!("did not serve read {read}, although a majority ({majority}) had confirmed its leadership"))
         })
     }
@@ -214,6 +219,7 @@ fn run_cases(rules: &Rules, cases: &mut Cases) {
                 let taken_over = Slot(taken_over);
                 let mut reads = rules.reads.clone();
                 let mut leader = Leader { id: NodeId(1), voters, executed: Slot(0), taken_over, next_question: 1 };
+
                 for event in &events {
                     match *event {
                         Event::Read(read) => {
@@ -250,6 +256,7 @@ fn run_long_case(rules: &Rules, cases: &mut Cases, length: usize, mut rng: Seede
     let voters = NodeSet::first(node_count);
     let confirms_per_read = rng.pick(&[0, 2, 8]);
     let id_stride = rng.pick(&[1, 1 << 8, 1 << 32]);
+
     let describe = || {
         let state = format!("`executed` is {executed} at first, `taken_over` is {taken_over}");
         format!(
@@ -259,40 +266,39 @@ fn run_long_case(rules: &Rules, cases: &mut Cases, length: usize, mut rng: Seede
 
     cases.run_with_final_check(describe, || {
         let mut reads = rules.reads.clone();
-        let mut pending_reads = BTreeMap::new();
+        let mut pending_questions = BTreeMap::new();
         let mut leader = Leader { id: NodeId(1), voters, executed, taken_over, next_question: 1 };
 
         for read in (1..=length as u64).rev().map(|read| read * id_stride) {
             if (rules.on_read)(&mut reads, &leader, read) == Step::AskQuorum {
-                pending_reads.insert(read, leader.next_question);
+                pending_questions.insert(read, leader.next_question);
                 leader.next_question += 1;
             }
-            for _ in (0..confirms_per_read).filter(|_| leader.next_question > 1) {
+
+            let confirm_count = if leader.next_question > 1 { confirms_per_read } else { 0 };
+            for _ in 0..confirm_count {
                 let from = NodeId(1 + rng.below(node_count.into()) as u8);
                 let last_question = leader.next_question - 1;
                 let max_age = rng.pick(&[1, 3, usize::MAX]).min(last_question as usize);
-                let served_reads =
-                    (rules.on_confirm)(&mut reads, &leader, from, last_question - rng.below(max_age) as u64);
-                pending_reads.retain(|read, _| !served_reads.contains(read));
+                let question = last_question - rng.below(max_age) as u64;
+
+                let served_reads = (rules.on_confirm)(&mut reads, &leader, from, question);
+                pending_questions.retain(|read, _| !served_reads.contains(read));
             }
             leader.executed.0 += rng.pick(&[0, 1]);
         }
 
         leader.executed = leader.executed.max(taken_over);
         for _ in 0..FINAL_CONFIRM_ROUNDS {
-            for (question, from) in pending_reads
-                .clone()
-                .into_values()
-                .rev()
-                .flat_map(|question| voters.iter().map(move |from| (question, from)))
-            {
-                for read in (rules.on_confirm)(&mut reads, &leader, from, question) {
-                    pending_reads.remove(&read);
+            for question in pending_questions.clone().into_values().rev() {
+                for from in voters {
+                    let served_reads = (rules.on_confirm)(&mut reads, &leader, from, question);
+                    pending_questions.retain(|read, _| !served_reads.contains(read));
                 }
             }
         }
 
-        let (read, _) = pending_reads.first_key_value()?;
+        let (read, _) = pending_questions.first_key_value()?;
         Some((Stall, format!("never served read {read}, although all nodes repeatedly confirmed its question")))
     });
 }

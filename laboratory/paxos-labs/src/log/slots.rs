@@ -2,7 +2,8 @@
 //!
 //! A vote doesn't have to raise the promise in all slots, as long as every promise reports the highest vote. An
 //! acceptor may therefore either take part in or refuse a ballot between its highest promise and its highest vote. A
-//! promise also doesn't have to cover the slots below `from`, because they are already chosen.
+//! promise also doesn't have to cover the slots below `from`, the first slot in the `Prepare`, because they are already
+//! chosen.
 
 use paxos_lab_log::{Rules, Vote};
 use paxos_messages::{Ballot, Slot};
@@ -36,6 +37,7 @@ struct AcceptorHistory {
     votes_before_promise: usize,
 }
 
+/// Wraps the student's acceptor so that every call is checked against its [`AcceptorHistory`].
 fn instrument(rules: Rules, mistake_log: MistakeLog) -> Rules {
     let Rules { acceptor, prepare, accept, .. } = rules;
     let accept_log = mistake_log.clone();
@@ -55,6 +57,8 @@ fn instrument(rules: Rules, mistake_log: MistakeLog) -> Rules {
         },
         move |(acceptor, history), slot, vote| {
             let has_voted = accept(acceptor, slot, vote.clone());
+
+            // Tries the same vote on a new acceptor that has voted in this slot and then made the promise.
             let refuses_if_used = |promised| {
                 let mut probe = initial_acceptor.clone();
                 accept(&mut probe, slot, vote.clone());
@@ -93,14 +97,13 @@ impl AcceptorHistory {
             return Some((Unsafe, format!("promised {ballot} after it had promised {promised}, which is higher")));
         }
         if let Some((slot, vote)) = report.iter().find(|reported| !self.votes.contains(reported)) {
-            return Some((
-                Unsafe,
-                format!("reported a vote in {slot} for {} that it had never cast", describe_vote(vote)),
-            ));
+            let text = format!("reported a vote in {slot} for {} that it had never cast", describe_vote(vote));
+            return Some((Unsafe, text));
         }
 
         // The promise must report the highest vote in every slot from `from` on.
-        self.votes.iter().enumerate().filter(|(_, (slot, _))| *slot >= from).find_map(|(position, (slot, _))| {
+        let mut requested_votes = self.votes.iter().enumerate().filter(|(_, (slot, _))| *slot >= from);
+        requested_votes.find_map(|(position, (slot, _))| {
             let highest_vote = highest_vote_in(*slot, &self.votes)?;
             let text = match highest_vote_in(*slot, report) {
                 Some(vote) if vote == highest_vote => return None,
@@ -143,6 +146,7 @@ impl AcceptorHistory {
         }
 
         let promised = self.promised_in(slot).filter(|promised| ballot < promised)?;
+
         let (slot_prefix, detail) = match highest_vote_in(slot, &self.votes) {
             None if refuses_if_used(promised) => ("the unused slot ", ""),
             _ if ballot.round == promised.round => ("", ", which has the same round but a higher node ID"),
@@ -169,12 +173,12 @@ fn run_cases(rules: &Rules, cases: &mut Cases) {
             |ballot| slots.map(|slot| [Call::Prepare(slot, ballot), Call::Accept(slot, ballot)]).concat();
         (0..BALLOTS.len()).flat_map(calls_in_ballot).collect()
     };
+    let short_cases = sequences(4, |_| possible_calls([0, 1]));
+    // Slot 70,000 catches an answer that can only store a limited range of slots.
+    let distant_slot_cases = sequences(2, |_| possible_calls([0, 70_000]));
     let long_cases = SeededRng::for_lengths(12).map(|(length, rng)| random_calls(length, rng)).collect();
 
-    // Slot 70,000 catches an answer that can only store a limited range of slots.
-    for calls in
-        [sequences(4, |_| possible_calls([0, 1])), sequences(2, |_| possible_calls([0, 70_000])), long_cases].concat()
-    {
+    for calls in [short_cases, distant_slot_cases, long_cases].concat() {
         let describe_call = |call: &Call| match *call {
             Call::Prepare(from, ballot) => format!("`Prepare {} from s{from}`", nth_ballot(ballot)),
             Call::Accept(slot, ballot) => {
@@ -202,25 +206,32 @@ fn run_cases(rules: &Rules, cases: &mut Cases) {
 /// votes.
 fn random_calls(length: usize, mut rng: SeededRng) -> Vec<Call> {
     let mut calls = Vec::new();
-    let mut ballot = 0;
+    let mut ballot_index = 0;
     let only_votes = rng.below(3) == 0;
 
     for slot in 0..length {
-        calls.push(Call::Accept(slot as u64, ballot));
+        calls.push(Call::Accept(slot as u64, ballot_index));
         let earlier_slot = rng.below(slot + 1) as u64;
-        let lower_ballot = rng.below(ballot + 1);
+        let lower_index = rng.below(ballot_index + 1);
+
+        // Sometimes add an election, a delayed `Prepare` or a delayed `Accept`. One ballot is kept for the last
+        // election.
         match rng.below(length.min(40)) {
             _ if only_votes => {}
-            0..3 if ballot + 2 < BALLOT_COUNT => {
-                ballot += 1;
-                calls.extend([Call::Prepare(earlier_slot, ballot), Call::Accept(slot as u64 + 1, lower_ballot)]);
+            0..3 if ballot_index + 2 < BALLOT_COUNT => {
+                ballot_index += 1;
+                calls.extend([Call::Prepare(earlier_slot, ballot_index), Call::Accept(slot as u64 + 1, lower_index)]);
             }
-            3 => calls.push(Call::Prepare(earlier_slot, lower_ballot)),
-            4..10 => calls.push(Call::Accept(earlier_slot, rng.pick(&[lower_ballot, ballot]))),
+            3 => calls.push(Call::Prepare(earlier_slot, lower_index)),
+            4..10 => calls.push(Call::Accept(earlier_slot, rng.pick(&[lower_index, ballot_index]))),
             _ => {}
         }
     }
 
-    calls.extend([Call::Prepare(0, ballot + 1), Call::Accept(0, ballot), Call::Accept(length as u64, ballot)]);
+    calls.extend([
+        Call::Prepare(0, ballot_index + 1),
+        Call::Accept(0, ballot_index),
+        Call::Accept(length as u64, ballot_index),
+    ]);
     calls
 }

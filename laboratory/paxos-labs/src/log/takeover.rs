@@ -1,4 +1,5 @@
-//! Grades lab 8, which asks what a new leader must propose.
+//! Grades lab 8, which asks what a new leader must propose when it takes over the log, given the votes that the
+//! promises report.
 //!
 //! A correct answer may add a few no-ops after the last reported vote, much as a new Raft leader appends one.
 
@@ -30,17 +31,21 @@ pub(super) const LAB: Lab = Lab {
     risk: "A reported vote may be the only evidence of a chosen value, which this leader could then overwrite.",
 };
 
+/// How many no-ops an answer may add after the last reported vote.
+const MAX_EXTRA_SLOTS: usize = 8;
+
 /// Returns scripts with a takeover of `count` slots. For a `count` of 1, it adds the different ways in which a larger
 /// cluster can report a chosen value.
 fn long_scripts(count: usize) -> Vec<String> {
     let mut scripts = takeover_scripts(count);
 
-    for quorum in (4..=5).filter(|_| count == 1) {
+    for quorum_size in (4..=5).filter(|_| count == 1) {
         // Only one promise reports the chosen value, and it arrives either first or last.
-        let voters: Vec<usize> = (2..=quorum).collect();
-        let last_node = 2 * quorum - 1;
+        let voters: Vec<usize> = (2..=quorum_size).collect();
+        let last_node = 2 * quorum_size - 1;
         let choose_x = format!("{}request n1 propose x\n{}", elect(1, &voters), exchange(1, &voters, ACCEPT_EXCHANGE));
-        for acceptors in [(quorum..last_node).collect::<Vec<_>>(), (quorum..last_node).rev().collect()] {
+
+        for acceptors in [(quorum_size..last_node).collect::<Vec<_>>(), (quorum_size..last_node).rev().collect()] {
             scripts.push(full_script(
                 &last_node.to_string(),
                 &format!("{choose_x}{}request n{last_node} propose y\n", elect(last_node, &acceptors)),
@@ -60,6 +65,7 @@ fn long_scripts(count: usize) -> Vec<String> {
                 exchange(2, &[3, 5], ACCEPT_EXCHANGE)
             );
             let collect_promises = exchange(leader, &[first, second], ["Prepare b2", "Promise b2"]);
+
             scripts.push(full_script(
                 "5",
                 &format!("{propose_lost_value}{choose_value}request n{leader} campaign\n{collect_promises}"),
@@ -86,26 +92,29 @@ fn instrument(rules: Rules, mistake_log: MistakeLog) -> Rules {
 fn check_highest_votes(promises: &[Promise], values: &BTreeMap<Slot, Entry>) -> Finding {
     promises.iter().flat_map(|promise| promise.votes.keys()).find_map(|slot| {
         let reports = || promises.iter().filter_map(|promise| Some((promise.node, promise.votes.get(slot)?)));
-        let (node, highest) = reports().max_by_key(|(_, vote)| vote.ballot)?;
-        let is_moved =
-            |(other_slot, value): &(&Slot, &Entry)| **value == highest.value && !has_vote(**other_slot, promises);
-        let moved = values.iter().find(is_moved).filter(|_| highest.value != Entry::Noop);
+        let (node, highest_vote) = reports().max_by_key(|(_, vote)| vote.ballot)?;
 
-        let action = match (values.get(slot), moved) {
-            (Some(value), _) if *value == highest.value => return None,
-            (_, Some((to, value))) => format!("proposed {} in {to} instead of {slot}", describe_value(value)),
+        let is_misplaced =
+            |(other_slot, value): &(&Slot, &Entry)| **value == highest_vote.value && !has_vote(**other_slot, promises);
+        let misplaced_value = values.iter().find(is_misplaced).filter(|_| highest_vote.value != Entry::Noop);
+
+        let action = match (values.get(slot), misplaced_value) {
+            (Some(value), _) if *value == highest_vote.value => return None,
+            (_, Some((other_slot, value))) => {
+                format!("proposed {} in {other_slot} instead of {slot}", describe_value(value))
+            }
             (None, None) => format!("proposed nothing in {slot} when it became the leader"),
             (Some(value), None) => match reports().find(|(_, vote)| vote.value == *value) {
-                Some((_, lower)) => format!("picked {} from {} for {slot}", describe_value(value), lower.ballot),
+                Some((_, lower_vote)) => {
+                    format!("picked {} from {} for {slot}", describe_value(value), lower_vote.ballot)
+                }
                 None => format!("proposed {} in {slot}", describe_value(value)),
             },
         };
 
-        let highest = describe_vote(highest);
-        Some((
-            Unsafe,
-            format!("{action}, although the highest vote reported for {slot} was {highest} ({node}'s promise)"),
-        ))
+        let highest = describe_vote(highest_vote);
+        let text = format!("{action}, although the highest vote reported for {slot} was {highest} ({node}'s promise)");
+        Some((Unsafe, text))
     })
 }
 
@@ -130,11 +139,15 @@ fn check_no_holes(from: Slot, values: &BTreeMap<Slot, Entry>) -> Finding {
     Some((Stall, format!("left {hole} empty, but proposed {} in {later_slot}", describe_value(value))))
 }
 
-/// Checks that the leader fills at most eight slots after the last reported vote.
+/// Checks that the leader fills at most [`MAX_EXTRA_SLOTS`] after the last reported vote.
 fn check_no_wasted_slots(promises: &[Promise], values: &BTreeMap<Slot, Entry>) -> Finding {
     let extra_slots = values.keys().rev().take_while(|slot| !has_vote(**slot, promises)).count();
-    let harm = || Harmful("As a result, every election wastes slots. Stop at the last reported vote.".to_owned());
-    (extra_slots > 8).then(|| (harm(), format!("filled {extra_slots} slots beyond the last slot with a reported vote")))
+    if extra_slots <= MAX_EXTRA_SLOTS {
+        return None;
+    }
+
+    let harm = Harmful("As a result, every election wastes slots. Stop at the last reported vote.".to_owned());
+    Some((harm, format!("filled {extra_slots} slots beyond the last slot with a reported vote")))
 }
 
 fn has_vote(slot: Slot, promises: &[Promise]) -> bool {
@@ -174,7 +187,9 @@ fn long_election(length: usize, mut rng: SeededRng) -> (Slot, Vec<Promise>) {
             |slot| (rng.below(gap_odds) != 0).then(|| (Slot(slot), case_vote(slot, rng.below(ballot_count))));
         Promise { node: NodeId(node), votes: (from..end).filter_map(random_vote).collect() }
     };
-    (Slot(from), (1..=7).rev().map(promise).collect::<Vec<_>>().split_off(rng.below(7)))
+
+    let mut promises: Vec<Promise> = (1..=7).rev().map(promise).collect();
+    (Slot(from), promises.split_off(rng.below(7)))
 }
 
 fn run_cases(rules: &Rules, cases: &mut Cases) {
@@ -183,9 +198,8 @@ fn run_cases(rules: &Rules, cases: &mut Cases) {
         format!("{node} reports {}", join_or(votes, " and ", "no vote"))
     };
 
-    for (from, promises) in
-        short_elections().into_iter().chain(SeededRng::for_lengths(20).map(|(length, rng)| long_election(length, rng)))
-    {
+    let long_elections = SeededRng::for_lengths(20).map(|(length, rng)| long_election(length, rng));
+    for (from, promises) in short_elections().into_iter().chain(long_elections) {
         let describe = || format!("`from` is {from}, {}", join_or(promises.iter().map(describe_promise), ", ", ""));
         cases.run(describe, || _ = (rules.take_over)(from, &promises));
     }
@@ -206,9 +220,9 @@ pub(super) fn find_similar_bug(rules: &Rules) -> Option<&'static Wrong> {
     );
 
     let proposed_commands = |rules: &Rules| -> Vec<Vec<(Slot, Entry)>> {
-        let values =
+        let proposals =
             elections.iter().inspect(|_| note_rule_call()).map(|(from, promises)| (rules.take_over)(*from, promises));
-        values.map(|values| values.into_iter().filter(|(_, value)| *value != Entry::Noop).collect()).collect()
+        proposals.map(|values| values.into_iter().filter(|(_, value)| *value != Entry::Noop).collect()).collect()
     };
 
     let student_commands = proposed_commands(rules);

@@ -1,4 +1,5 @@
-//! Grades an answer to one of labs 7 to 12, and writes the verdict that the student sees.
+//! Grades an answer to one of labs 7 to 12, and writes the verdict that the student sees. It runs the lab's test cases,
+//! searches for a run in which the answer harms a client, and compares the mistake with the known bugs.
 
 use paxos_lab_log::{Rules, WRONG, Wrong};
 use paxos_sim::{Header, Script, SlotVoters, write_path};
@@ -31,7 +32,9 @@ pub fn judge_log(name: &str, rules: &Rules) -> Verdict {
     let cases = Cases::run_all(lab, rules);
 
     // If the cases give different results the second time, the answer isn't deterministic and no run can be replayed.
-    if let Some((case, mistake)) = cases.failed.first().filter(|_| Cases::run_all(lab, rules).failed != cases.failed) {
+    if let Some((case, mistake)) = cases.failed.first()
+        && Cases::run_all(lab, rules).failed != cases.failed
+    {
         let consequence = if let Impact::Harmful(harm) = &mistake.impact { harm } else { NONDETERMINISM_MESSAGE };
         return Verdict::without_run(&mistake.text, &format!("{} {consequence}", describe_trigger(case)));
     }
@@ -51,24 +54,26 @@ pub fn judge_log(name: &str, rules: &Rules) -> Verdict {
     let mut search = CounterexampleSearch::new(lab, rules);
     search.first_mistake = cases.failed.first().map(|(_, mistake)| mistake.clone());
     let playback = search.find(same_bug.map(|wrong| wrong.script), &cases.scripts);
-    let states = cases.count + search.states;
+    let states = cases.case_count + search.states;
+
     let Some((playback, harm)) = playback.as_ref().and_then(|playback| Some((playback, playback.harm.as_ref()?)))
     else {
-        let case = cases.failed.first().map(|(case, _)| describe_trigger(case) + " ").unwrap_or_default();
+        let trigger = cases.failed.first().map(|(trigger, _)| describe_trigger(trigger) + " ").unwrap_or_default();
         let verdict = search
             .first_mistake
-            .map(|mistake| Verdict::without_run(&mistake.text, &(case + &consequence_without_run(lab, &mistake))));
+            .map(|mistake| Verdict::without_run(&mistake.text, &(trigger + &consequence_without_run(lab, &mistake))));
         return Verdict { states, ..verdict.unwrap_or_default() };
     };
 
     // Explain the run, and find a known bug with which `paxos play` can replay it.
-    let text = playback.cause().map_or("your code fails in this run", |mistake| &mistake.text);
-    let diagnosis = same_bug.map_or_else(|| text.to_owned(), |wrong| append_diagnosis(text, wrong.does));
+    let cause = playback.cause().map_or("your code fails in this run", |mistake| &mistake.text);
+    let diagnosis = same_bug.map_or_else(|| cause.to_owned(), |wrong| append_diagnosis(cause, wrong.does));
     let behaves_the_same = |wrong: &&Wrong| {
-        let other = CounterexampleSearch::new(lab, &(wrong.rules)()).try_run(&playback.header, &playback.commands);
-        other.is_some_and(|other| other.commands == playback.commands && other.cause() == playback.cause())
+        let other_run = CounterexampleSearch::new(lab, &(wrong.rules)()).try_run(&playback.header, &playback.commands);
+        other_run.is_some_and(|other| other.commands == playback.commands && other.cause() == playback.cause())
     };
     let stand_in = same_bug.into_iter().chain(known_bugs()).find(behaves_the_same);
+
     let shown = render_run(lab, rules, (playback, harm), &diagnosis, stand_in);
     // Different bugs can look the same in a single run, so name the bug for the teacher only if the cases confirm it.
     let shown = shown.map(|shown| Shown { known: same_bug.map_or("", |wrong| wrong.name), ..shown });
@@ -102,34 +107,38 @@ fn render_run(
     let write_script = |header: &Header, description: &str| {
         write_path(header, description, fresh_world(rules), &[]) + &commands + "\n"
     };
+
     let student_script = write_script(&playback.header, "");
     let script = Script::parse(&student_script).ok()?;
 
-    let mut drawing =
-        SpaceTime::with_voters(playback.header.quorums.members(), SlotVoters::of(&fresh_world(rules)), true);
+    let voters = SlotVoters::of(&fresh_world(rules));
+    let is_log = true;
+    let mut drawing = SpaceTime::with_voters(playback.header.quorums.members(), voters, is_log);
     let replayed = script.replay(fresh_world(rules), &mut drawing).ok()?;
     if let Some(invariant) = harm.invariant {
         drawing.violates(invariant.name());
     }
 
     // `paxos play` has the known wrong versions, but not the student's rules.
-    let with_stand_in = stand_in.and_then(|wrong| {
+    let stand_in_script = stand_in.and_then(|wrong| {
         let header = Header { mutant: Some(wrong.name.to_owned()), expect: harm.invariant, ..playback.header.clone() };
         let script = Script::parse(&write_script(&header, &format!("{mistake}.\n{}", harm.explanation))).ok()?;
         let text = script.replay(fresh_world(&(wrong.rules)()), &mut ()).ok()?.text;
         Some((text, format!("It uses the known bug {}, which behaves like your code in this run.", wrong.name)))
     });
-    let (playable, caption) = with_stand_in.or_else(|| {
+    let (playable, caption) = stand_in_script.unwrap_or_else(|| {
         let caption = "It shows the same steps with the correct rules, because your bug is not one of the known ones.";
-        Some((
-            crate::render::replay_with_correct_protocol(&script, || fresh_world(&Rules::correct())),
-            caption.to_owned(),
-        ))
-    })?;
+        let corrected_script = crate::render::replay_with_correct_protocol(&script, || fresh_world(&Rules::correct()));
+        (corrected_script, caption.to_owned())
+    });
 
     Some(Shown {
         title: "This run shows the bug".to_owned(),
-        script: without_header(&replayed.text).lines().filter(|line| is_shown(line)).collect::<Vec<_>>().join("\n"),
+        script: without_header(&replayed.text)
+            .lines()
+            .filter(|line| is_worth_showing(line))
+            .collect::<Vec<_>>()
+            .join("\n"),
         drawing: drawing.finish(),
         own: student_script,
         playable,
@@ -140,7 +149,7 @@ fn render_run(
 
 /// Returns whether the verdict includes this line of a run. Disk records, message arrivals and a node's messages to
 /// itself are left out, because they would obscure what happened.
-fn is_shown(line: &str) -> bool {
+fn is_worth_showing(line: &str) -> bool {
     match line.split_whitespace().collect::<Vec<_>>()[..] {
         ["disk", ..] | [_, _, "←", ..] => false,
         [_, from, "→", ..] => !line.contains(&format!("→ {from}  ")),

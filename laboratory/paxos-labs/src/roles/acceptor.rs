@@ -35,16 +35,17 @@ impl Acceptor {
         }
 
         let before = self.state.clone();
-        let outcome_with = |prepare| promise::call_rule(prepare, &before, ballot);
-        let expected = || outcome_with(answers::promise::prepare);
+        let outcome_with_rule = |prepare| promise::call_rule(prepare, &before, ballot);
+        let expected = || outcome_with_rule(answers::promise::prepare);
         let find_faults = |outcome: &promise::Outcome| promise::find_faults(self.config.id, &before, ballot, outcome);
-        let (answer, after) = check_outcome(outcome_with(self.prepare.0), expected, find_faults);
+        let (reply, after) = check_outcome(outcome_with_rule(self.prepare.0), expected, find_faults);
         self.state = after;
 
         if let Some(promised) = self.state.promised.filter(|promised| before.promised != Some(*promised)) {
             out.persist(Record::Promised(promised));
         }
-        match (answer, before.promised) {
+
+        match (reply, before.promised) {
             (promise::Answer::Promise(accepted), _) => {
                 out.send_after_sync(NodeSet::only(from), Message::Promise { ballot, accepted });
             }
@@ -75,16 +76,16 @@ impl Acceptor {
         }
 
         let before = self.state.clone();
-        let outcome_with = |accept| vote::call_rule(accept, &before, &vote);
-        let expected = || outcome_with(answers::vote::accept);
+        let outcome_with_rule = |accept| vote::call_rule(accept, &before, &vote);
+        let expected = || outcome_with_rule(answers::vote::accept);
         let find_faults = |outcome: &vote::Outcome| vote::find_faults(self.config.id, &before, &vote, outcome);
-        let (answer, disk, after) = check_outcome(outcome_with(self.accept.0), expected, find_faults);
+        let (reply, disk, after) = check_outcome(outcome_with_rule(self.accept.0), expected, find_faults);
         self.state = after;
 
-        for written in disk.written {
-            out.persist(Record::Accepted(written));
+        for written_vote in disk.written {
+            out.persist(Record::Accepted(written_vote));
         }
-        match answer {
+        match reply {
             vote::Answer::Vote => out.send(learners, vote_message),
             vote::Answer::VoteAfterSync => out.send_after_sync(learners, vote_message),
             vote::Answer::Refuse => {

@@ -18,13 +18,13 @@ pub struct Learner {
     config: NodeConfig,
     count: Constant<Count>,
     /// The votes received, each with its sender. They are kept sorted, because the order of arrival doesn't matter.
-    arrived: Vec<(NodeId, Vote)>,
+    received_votes: Vec<(NodeId, Vote)>,
     learned: Option<char>,
 }
 
 impl Learner {
     pub(crate) const fn new(config: NodeConfig, count: Count) -> Self {
-        Self { config, count: Constant(count), arrived: Vec::new(), learned: None }
+        Self { config, count: Constant(count), received_votes: Vec::new(), learned: None }
     }
 
     /// Returns the value that this node has learned, if any.
@@ -40,14 +40,15 @@ impl Learner {
             return false;
         }
 
-        let position = self.arrived.partition_point(|entry| *entry <= (from, vote.clone()));
-        self.arrived.insert(position, (from, vote));
+        let position = self.received_votes.partition_point(|entry| *entry <= (from, vote.clone()));
+        self.received_votes.insert(position, (from, vote));
 
-        let nodes = self.config.members.len();
-        let expected = || answers::count::count(&self.arrived, nodes);
-        let find_faults =
-            |chosen: &Option<char>| fault_if_any(count::find_fault(self.config.id, &self.arrived, nodes, *chosen));
-        let chosen = check_outcome((self.count.0)(&self.arrived, nodes), expected, find_faults);
+        let node_count = self.config.members.len();
+        let expected = || answers::count::count(&self.received_votes, node_count);
+        let find_faults = |chosen: &Option<char>| {
+            fault_if_any(count::find_fault(self.config.id, &self.received_votes, node_count, *chosen))
+        };
+        let chosen = check_outcome((self.count.0)(&self.received_votes, node_count), expected, find_faults);
         let Some(value) = chosen else { return false };
 
         let others = self.config.members.without(self.config.id);
@@ -66,7 +67,7 @@ impl Learner {
 
     fn set_learned(&mut self, value: char, out: &mut Effects) {
         if self.learned.is_none() {
-            self.arrived.clear();
+            self.received_votes.clear();
             self.learned = Some(value);
             out.emit(Output::Learned(value));
         }

@@ -28,10 +28,15 @@ pub struct Proposer {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Phase {
     Idle,
-    /// Phase 1. Holds the nodes that have promised, and the votes that they reported, in order of arrival.
-    Electing(NodeSet, Vec<Vote>),
-    /// Phase 2. Holds the quorum that promised.
-    Proposing(NodeSet),
+    /// Phase 1. `reports` holds the reported votes in order of arrival.
+    Electing {
+        promised_by: NodeSet,
+        reports: Vec<Vote>,
+    },
+    /// Phase 2, after a quorum has promised.
+    Proposing {
+        promised_by: NodeSet,
+    },
 }
 
 impl Proposer {
@@ -68,13 +73,13 @@ impl Proposer {
     fn start_ballot(&mut self, out: &mut Effects) {
         let Some(ballot) = Ballot::above(self.last_ballot.max(self.highest_refusal), self.config.id) else { return };
 
-        // In a scenario, the proposer skips ahead to the next round that the scenario uses.
+        // In a run built by `scenario.rs`, the proposer skips ahead to the next round that the run uses.
         let round = self.config.options.0.rounds.iter().find(|round| ballot.round <= **round);
         let ballot = round.map_or(ballot, |round| Ballot { round: *round, ..ballot });
 
         self.last_ballot = Some(ballot);
         self.highest_refusal = None;
-        self.phase = Phase::Electing(NodeSet::EMPTY, Vec::new());
+        self.phase = Phase::Electing { promised_by: NodeSet::EMPTY, reports: Vec::new() };
 
         out.persist(Record::Round(ballot));
         out.send_after_sync(self.config.members, Message::Prepare { ballot });
@@ -87,7 +92,7 @@ impl Proposer {
         record_role_call(|| format!("proposer.promise({from}, {promised}, {reported})"));
 
         let (Some(ballot), Some(own_value)) = (self.last_ballot, self.own_value) else { return };
-        let Phase::Electing(promised_by, reports) = &mut self.phase else { return };
+        let Phase::Electing { promised_by, reports } = &mut self.phase else { return };
         if promised != ballot || !promised_by.insert(from) {
             return;
         }
@@ -98,7 +103,8 @@ impl Proposer {
             let find_faults =
                 |value: &char| fault_if_any(choose::find_fault(self.config.id, ballot, reports, own_value, *value));
             let value = check_outcome((self.choose.0)(reports, own_value), expected, find_faults);
-            self.phase = Phase::Proposing(*promised_by);
+
+            self.phase = Phase::Proposing { promised_by: *promised_by };
             out.send(self.config.members, Message::Accept { ballot, value });
         }
     }
@@ -135,7 +141,7 @@ impl Proposer {
     pub(crate) fn promised_by(&self) -> NodeSet {
         match &self.phase {
             Phase::Idle => NodeSet::EMPTY,
-            Phase::Electing(nodes, _) | Phase::Proposing(nodes) => *nodes,
+            Phase::Electing { promised_by, .. } | Phase::Proposing { promised_by } => *promised_by,
         }
     }
 

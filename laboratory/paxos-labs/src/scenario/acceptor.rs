@@ -1,4 +1,5 @@
-//! Builds the scenarios for a failed test case of lab 1 or 2.
+//! Builds the scenarios for a failed test case of lab 1 or 2. A scenario is a script that steers a cluster into the
+//! state of that case, and is written here as a *plan*: a list of [`Step`]s.
 //!
 //! One acceptor, the *middle* node, is steered into the state of the test case. The other nodes are split into two
 //! halves, each of which forms a majority together with the middle node. Since the two majorities overlap only in that
@@ -57,18 +58,18 @@ pub(crate) fn acceptor_scenarios(
     only_refused: bool,
 ) -> Vec<Scenario> {
     let voted_ballot = accepted.map(|vote| vote.ballot);
-    let mut values = BTreeMap::from([(case_ballot, value.unwrap_or('c'))]);
-    values.extend(accepted.map(|vote| (vote.ballot, vote.value)));
+    let mut values_by_ballot = BTreeMap::from([(case_ballot, value.unwrap_or('c'))]);
+    values_by_ballot.extend(accepted.map(|vote| (vote.ballot, vote.value)));
 
     let elect_all = |ballots: BTreeSet<Ballot>| ballots.into_iter().map(|ballot| Elect(ballot, WITHOUT_MIDDLE));
     let earlier_ballots = || voted_ballot.into_iter().chain(promised);
     let cast_vote = |ballot| if ballot == case_ballot { DuplicateAccept(ballot) } else { Accept(ballot, &[Middle]) };
-    let set_up_state = voted_ballot.map(cast_vote).into_iter().chain(promised.map(Prepare));
+    let setup_steps = voted_ballot.map(cast_vote).into_iter().chain(promised.map(Prepare));
 
     // The first plan just reaches the incorrect call.
     let call = if value.is_some() { Accept(case_ballot, &[Middle]) } else { Prepare(case_ballot) };
     let elections = elect_all(earlier_ballots().chain([case_ballot]).collect());
-    let steps_to_call: Vec<Step> = elections.chain(set_up_state.clone()).chain([call]).collect();
+    let steps_to_call: Vec<Step> = elections.chain(setup_steps.clone()).chain([call]).collect();
     let consequence = if only_refused { REFUSAL_MESSAGE } else { UNSAFE_CALL_MESSAGE };
     let mut plans = vec![(steps_to_call, Ending::IncorrectCall(consequence))];
 
@@ -82,21 +83,23 @@ pub(crate) fn acceptor_scenarios(
         // If the acceptor has promised `case_ballot`, it can reach its state only after that ballot has started, so the
         // setup steps appear twice.
         let steps = elect_all(earlier_ballots().filter(|ballot| *ballot != case_ballot).collect())
-            .chain(set_up_state.clone())
+            .chain(setup_steps.clone())
             .chain(election_and_crash)
-            .chain(set_up_state)
+            .chain(setup_steps)
             .chain([Accept(case_ballot, RIGHT_MAJORITY), DeliverVotes(case_ballot)]);
         plans.push((steps.collect(), Ending::Stall(STALL_MESSAGE)));
     } else {
-        let rival = promised.filter(|promised| *promised != case_ballot).unwrap_or(ballot(1, 1));
-        let violations = broken_promise_plans(rival.min(case_ballot), rival.max(case_ballot))
+        let rival_ballot = promised.filter(|promised| *promised != case_ballot).unwrap_or(ballot(1, 1));
+        let violations = broken_promise_plans(rival_ballot.min(case_ballot), rival_ballot.max(case_ballot))
             .into_iter()
             .chain(lost_vote_plans(voted_ballot, case_ballot));
         plans.extend(violations.map(|steps| (steps, Ending::Violation)));
     }
 
-    let mut scenarios: Vec<Scenario> =
-        plans.iter().map(|(steps, ending)| build_scenario(steps, &values, case_ballot.node, *ending)).collect();
+    let mut scenarios: Vec<Scenario> = plans
+        .iter()
+        .map(|(steps, ending)| build_scenario(steps, &values_by_ballot, case_ballot.node, *ending))
+        .collect();
     for scenario in &mut scenarios {
         scenario.options.always_calls_rules = voted_ballot == Some(case_ballot);
     }
@@ -126,9 +129,11 @@ fn broken_promise_plans(low: Ballot, high: Ballot) -> [Vec<Step>; 5] {
 /// Returns plans in which a value is chosen in `voted_ballot` or `case_ballot`, and only the middle node can report it
 /// to the next proposer. Each plan is tried with and without restarting that node.
 fn lost_vote_plans(voted_ballot: Option<Ballot>, case_ballot: Ballot) -> Vec<Vec<Step>> {
-    let next_ballot_steps =
+    let final_steps =
         [Elect(next_ballot(case_ballot), RIGHT_MAJORITY), Accept(next_ballot(case_ballot), RIGHT_MAJORITY)];
     let mut prefixes = vec![vec![Elect(case_ballot, WITHOUT_MIDDLE), Accept(case_ballot, LEFT_MAJORITY)]];
+
+    // A duplicate message may make the middle node lose the vote that it has just cast.
     if voted_ballot == Some(case_ballot) {
         prefixes.push(vec![
             Elect(case_ballot, WITHOUT_MIDDLE),
@@ -142,6 +147,7 @@ fn lost_vote_plans(voted_ballot: Option<Ballot>, case_ballot: Ballot) -> Vec<Vec
         ]);
     }
 
+    // A later ballot may make the middle node lose its earlier vote, or fail to replace it.
     if let Some(voted) = voted_ballot.filter(|voted| *voted < case_ballot) {
         let first_election = Elect(voted, WITHOUT_MIDDLE);
         prefixes.push(vec![
@@ -173,12 +179,12 @@ fn lost_vote_plans(voted_ballot: Option<Ballot>, case_ballot: Ballot) -> Vec<Vec
         }
     }
 
-    prefixes
-        .iter()
-        .flat_map(|steps| {
-            [[steps, &next_ballot_steps[..]].concat(), [steps, &[RestartMiddle][..], &next_ballot_steps].concat()]
-        })
-        .collect()
+    let mut plans = Vec::new();
+    for prefix in &prefixes {
+        plans.push([prefix, &final_steps[..]].concat());
+        plans.push([prefix, &[RestartMiddle][..], &final_steps].concat());
+    }
+    plans
 }
 
 /// Returns the next higher ballot that belongs to n1 or n3.
@@ -186,32 +192,38 @@ const fn next_ballot(Ballot { round, node }: Ballot) -> Ballot {
     if node.0 < 3 { ballot(round, 3) } else { ballot(round + 1, 1) }
 }
 
-/// Translates `steps` into script commands. A ballot that has no entry in `values` gets a fresh value. The node
-/// `survivor` is kept out of the left half, so it never stays down.
-fn build_scenario(steps: &[Step], values: &BTreeMap<Ballot, char>, survivor: NodeId, ending: Ending) -> Scenario {
+/// Translates `steps` into script commands. A ballot that has no entry in `values_by_ballot` gets a fresh value. The
+/// node `survivor` is kept out of the left half, so it never stays down.
+fn build_scenario(
+    steps: &[Step],
+    values_by_ballot: &BTreeMap<Ballot, char>,
+    survivor: NodeId,
+    ending: Ending,
+) -> Scenario {
     let elected_ballots =
         || steps.iter().filter_map(|step| if let Elect(ballot, _) = step { Some(*ballot) } else { None });
     // The cluster must include the owner of every ballot, and have an odd size of at least 3.
-    let nodes = elected_ballots().map(|ballot| ballot.node.0).fold(3, u8::max) | 1;
+    let node_count = elected_ballots().map(|ballot| ballot.node.0).fold(3, u8::max) | 1;
 
     // A proposer restarts before its second ballot, and recovering from disk could hide the bug, so prefer a middle
     // node that starts at most one ballot.
     let owns_at_most_one_ballot = |node: &NodeId| elected_ballots().filter(|ballot| ballot.node == *node).count() <= 1;
     let middle = [2, 1, 3].map(NodeId).into_iter().find(owns_at_most_one_ballot).unwrap_or(NodeId(2));
-    let mut others: Vec<NodeId> = (1..=nodes).map(NodeId).filter(|node| *node != middle).collect();
+    let mut others: Vec<NodeId> = (1..=node_count).map(NodeId).filter(|node| *node != middle).collect();
     others.sort_by_key(|node| *node == survivor);
     let (left, right) = others.split_at(others.len() / 2);
+
     let nodes_of = |groups: &[Group]| -> Vec<NodeId> {
         let members = [(Middle, &[middle][..]), (Left, left), (Right, right)];
         members.iter().filter(|(group, _)| groups.contains(group)).flat_map(|(_, nodes)| nodes.to_vec()).collect()
     };
 
-    let mut scenario = Scenario::new(nodes, elected_ballots(), ending);
+    let mut scenario = Scenario::new(node_count, elected_ballots(), ending);
     let mut fresh_values = 'd'..;
     for step in steps {
         match *step {
             Elect(ballot, groups) => {
-                let value = values.get(&ballot).copied().or_else(|| fresh_values.next()).unwrap_or('z');
+                let value = values_by_ballot.get(&ballot).copied().or_else(|| fresh_values.next()).unwrap_or('z');
                 scenario.elect(ballot, value, &nodes_of(groups));
             }
             Prepare(ballot) => scenario.deliver("Prepare", ballot, middle),
@@ -224,7 +236,7 @@ fn build_scenario(steps: &[Step], values: &BTreeMap<Ballot, char>, survivor: Nod
                 scenario.push_command(&format!("duplicate {} {middle} Accept {ballot}", ballot.node));
             }
             DeliverVotes(ballot) => {
-                for node in 1..=nodes {
+                for node in 1..=node_count {
                     scenario.push_command(&format!("deliver n{node} {} Accepted {ballot}", ballot.node));
                 }
             }

@@ -1,4 +1,4 @@
-//! Tests that the grader accepts correct answers that behave differently from the solutions.
+//! Tests that the grader for labs 7 to 12 accepts correct answers that behave differently from the solutions.
 
 use std::collections::{HashMap, HashSet};
 
@@ -98,8 +98,8 @@ fn ends_with_a_no_op(rules: Rules) -> Rules {
     })
 }
 
-/// Fetches every slot below the mark instead of using its own votes. It also skips no-ops only once a command follows
-/// them.
+/// Fetches every slot that the leader reports as chosen, instead of using its own votes. It also skips no-ops only once
+/// a command follows them.
 fn fetches_everything(rules: Rules) -> Rules {
     rules.deliver(
         |_, _, below| (0..below.0).rev().map(Slot).collect(),
@@ -142,7 +142,7 @@ fn remembers_every_reply(rules: Rules) -> Rules {
 }
 
 /// Lets reads wait during the takeover instead of rejecting them. It also counts the leader immediately, and counts a
-/// confirmation only for the read whose question it answers.
+/// confirmation only for the read for which it was requested.
 fn waits_for_the_takeover(rules: Rules) -> Rules {
     rules.read(
         HashMap::<u64, (ReadId, HashSet<NodeId>)>::new(),
@@ -152,8 +152,12 @@ fn waits_for_the_takeover(rules: Rules) -> Rules {
         },
         |reads, leader, from, question| {
             reads.entry(question).and_modify(|(_, nodes)| _ = nodes.insert(from));
-            let ready = reads.values().filter(|(_, nodes)| leader.is_quorum(nodes.iter().copied().collect()));
-            ready.map(|(read, _)| *read).filter(|_| leader.executed >= leader.taken_over).collect()
+            if leader.executed < leader.taken_over {
+                return Vec::new();
+            }
+
+            let confirmed_reads = reads.values().filter(|(_, nodes)| leader.is_quorum(nodes.iter().copied().collect()));
+            confirmed_reads.map(|(read, _)| *read).collect()
         },
     )
 }
@@ -183,7 +187,8 @@ fn every_correct_answer_passes() {
 /// The grader takes only one lab's rules from its argument, so it is enough to test one wrong version per lab.
 #[test]
 fn answers_to_other_labs_do_not_change_the_verdict() {
-    for wrong in WRONG.chunk_by(|one, next| one.lab == next.lab).map(|lab| &lab[0]) {
+    let first_of_each_lab = WRONG.chunk_by(|one, next| one.lab == next.lab).map(|versions| &versions[0]);
+    for wrong in first_of_each_lab {
         let other_answers = CORRECT_ANSWERS.iter().rev().filter(|(lab, _)| *lab != wrong.lab);
         let rules = other_answers.fold((wrong.rules)(), |rules, (_, answer)| answer(rules));
 

@@ -58,10 +58,9 @@ fn every_wrong_version_gets_a_distinct_explanation_and_its_stored_run() {
         assert_eq!(shown.known, wrong.name);
 
         let lab_number = 7 + LABS.iter().position(|lab| *lab == wrong.lab).unwrap();
-        assert_golden(
-            &format!("../paxos-lab-log/labs/{lab_number}-{}.script", wrong.name.replacen('-', "/wrong/", 1)),
-            &shown.playable,
-        );
+        let script_path =
+            format!("../paxos-lab-log/labs/{lab_number}-{}.script", wrong.name.replacen('-', "/wrong/", 1));
+        assert_golden(&script_path, &shown.playable);
     }
 }
 
@@ -74,17 +73,22 @@ fn every_wrong_version_gets_a_distinct_explanation_and_its_stored_run() {
 fn stored_runs_have_no_shorter_counterexample_within_nine_steps() {
     for wrong in WRONG {
         let script = Script::parse(wrong.script).unwrap();
-        let Some(invariant) = script.header.expect.filter(|_| script.header.quorums.members().len() == 3) else {
+        let Some(invariant) = script.header.expect else { continue };
+        if script.header.quorums.members().len() != 3 {
             continue;
-        };
+        }
 
+        // Each array holds one request for each of n1, n2 and n3.
         let extra_requests =
             if wrong.lab == "read" { ["read 1", "read 2", "read 3"] } else { ["propose u", "propose v", "propose w"] };
-        let requests = [["campaign"; 3], ["propose x", "propose y", "propose z"], extra_requests];
-        let requests = requests.iter().flat_map(|texts| (1..).map(NodeId).zip(texts.map(|text| text.parse().unwrap())));
+        let request_texts = [["campaign"; 3], ["propose x", "propose y", "propose z"], extra_requests];
+        let requests =
+            request_texts.iter().flat_map(|texts| (1..).map(NodeId).zip(texts.map(|text| text.parse().unwrap())));
         let bounds = Bounds { fires: 1, ..Bounds::requests(requests.collect()) };
-        let limits =
-            Limits { invariants: vec![invariant], depth: (script.texts().1.len() - 1).min(9), ..Limits::default() };
+
+        let (_, commands) = script.texts();
+        let depth = (commands.len() - 1).min(9);
+        let limits = Limits { invariants: vec![invariant], depth, ..Limits::default() };
 
         let report = check(&node::new_world(&script.header, &(wrong.rules)()), &bounds, &limits, |_| {});
         assert!(!matches!(report.verdict, Verdict::Violated { .. }), "{}: {:?}", wrong.name, report.verdict);

@@ -12,11 +12,11 @@ pub fn new_world(header: &Header, rules: &Rules) -> World<Node> {
     World::new(header.setting(), |id| Node::new(id, Cluster::of(header).unwrap(), rules.clone()))
 }
 
-/// Bounds for random runs with lost messages and crashes. Each of `nodes` in turn campaigns and receives `requests`,
-/// and the whole sequence happens twice.
-fn faulty_bounds(nodes: [u8; 3], requests: &[&str]) -> Bounds<Request> {
+/// Returns the bounds for random runs with lost messages and crashes. Each of `nodes` in turn campaigns and receives
+/// the requests, and the whole sequence happens twice.
+fn faulty_bounds(nodes: [u8; 3], request_texts: &[&str]) -> Bounds<Request> {
     let requests_for =
-        |node| ["campaign"].iter().chain(requests).map(move |text| (NodeId(node), text.parse().unwrap()));
+        |node| ["campaign"].iter().chain(request_texts).map(move |text| (NodeId(node), text.parse().unwrap()));
     let mut requests: Vec<(NodeId, Request)> = nodes.repeat(2).into_iter().flat_map(requests_for).collect();
 
     // Give every read a unique ID.
@@ -43,18 +43,15 @@ fn on_mark_like_paxos_small(log: &mut Log, leader: Ballot, below: Slot) -> Vec<S
 fn node_has_the_same_effects_as_paxos_small() {
     let header = Header::new("lab", 3).unwrap();
     let mut rules = Rules::correct();
-    let mut all_transcripts = String::new();
     rules.on_mark = std::sync::Arc::new(on_mark_like_paxos_small);
     let bounds = faulty_bounds([1, 2, 3], &["propose x", "propose y", "propose z", "propose w"]);
 
+    let mut all_transcripts = String::new();
     for seed in 0..150 {
         let mut path = Vec::new();
-        assert_eq!(
-            Random::new(seed)
-                .run(&mut new_world(&header, &rules), &bounds, &Invariant::ALL, 300, &mut path, &mut ())
-                .violated,
-            None
-        );
+        let mut world = new_world(&header, &rules);
+        let outcome = Random::new(seed).run(&mut world, &bounds, &Invariant::ALL, 300, &mut path, &mut ());
+        assert_eq!(outcome.violated, None);
 
         let script = Script::parse(&write_path(&header, "", new_world(&header, &rules), &path)).unwrap();
         let small_world = World::new(header.setting(), |id| paxos_small::Replica::<Command>::new(id, header.quorums));
@@ -67,6 +64,11 @@ fn node_has_the_same_effects_as_paxos_small() {
     for event in ["is no-op", "Learn s", "Refused", "remembers promise"] {
         assert!(all_transcripts.contains(event), "no run has {event:?}");
     }
+}
+
+fn is_membership_change(output: &Output) -> bool {
+    let Output::Log(paxos_messages::multi::Output::Chosen { value, .. }) = output else { return false };
+    matches!(value, Entry::Command(Command::Members { .. }))
 }
 
 #[test]
@@ -83,28 +85,19 @@ fn any_mix_of_correct_answers_is_safe_with_crashes_reads_and_new_voters() {
     // The bits of the seed select which answers replace the solutions.
     for seed in 0..1 << CORRECT_ANSWERS.len() {
         let answers = CORRECT_ANSWERS.iter().enumerate().filter(|(bit, _)| seed >> bit & 1 == 1);
-        let mut world = new_world(&header, &answers.fold(Rules::correct(), |rules, (_, (_, answer))| answer(rules)));
+        let rules = answers.fold(Rules::correct(), |rules, (_, (_, answer))| answer(rules));
+        let mut world = new_world(&header, &rules);
         let mut outputs: Vec<(NodeId, Output)> = Vec::new();
 
-        assert_eq!(
-            Random::new(seed).run(&mut world, &bounds, &invariants, 800, &mut Vec::new(), &mut outputs).violated,
-            None,
-            "seed {seed}"
-        );
+        let outcome = Random::new(seed).run(&mut world, &bounds, &invariants, 800, &mut Vec::new(), &mut outputs);
+        assert_eq!(outcome.violated, None, "seed {seed}");
+
+        // Each of the two commands is executed at most once.
         for node in header.quorums.members() {
             assert!(["", "x", "z", "xz", "zx"].contains(&world.process(node).text()), "seed {seed}");
         }
 
-        let is_change = |output: &Output| {
-            matches!(
-                output,
-                Output::Log(paxos_messages::multi::Output::Chosen {
-                    value: Entry::Command(Command::Members { .. }),
-                    ..
-                })
-            )
-        };
-        let outputs_after_change = outputs.iter().skip_while(|(_, output)| !is_change(output));
+        let outputs_after_change = outputs.iter().skip_while(|(_, output)| !is_membership_change(output));
         reads_after_a_change +=
             outputs_after_change.filter(|(_, output)| matches!(output, Output::Read { .. })).count();
     }

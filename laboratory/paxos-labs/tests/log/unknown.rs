@@ -1,4 +1,5 @@
-//! Tests that the grader finds a counterexample for wrong answers that it has no stored run for.
+//! Tests that the grader for labs 7 to 12 finds a counterexample for wrong answers that it has no stored run for. Each
+//! answer's name starts with the name of its lab.
 
 use std::{collections::BTreeMap, fmt::Write as _};
 
@@ -111,8 +112,8 @@ fn answers_that_fail_in_larger_runs() -> Vec<(&'static str, Rules)> {
         let mut values = take_over(from, promises);
         for (slot, value) in &mut values {
             let votes = || promises.iter().filter_map(|promise| promise.votes.get(slot));
-            let count = |vote: &&Vote| (votes().filter(|other| other.value == vote.value).count(), vote.ballot);
-            *value = votes().max_by_key(count).map_or(Entry::Noop, |vote| vote.value.clone());
+            let rank = |vote: &&Vote| (votes().filter(|other| other.value == vote.value).count(), vote.ballot);
+            *value = votes().max_by_key(rank).map_or(Entry::Noop, |vote| vote.value.clone());
         }
         values
     });
@@ -259,19 +260,19 @@ fn try_promise_packed(promised: &mut u64, ballot: Ballot) -> bool {
 
 #[test]
 fn every_wrong_answer_fails_with_a_counterexample() {
+    let answers =
+        [idle_answers(), buggy_answers(), answers_that_fail_in_larger_runs(), answers_that_fail_on_unusual_input()];
     let mut report = String::new();
-    for (name, rules) in
-        [idle_answers(), buggy_answers(), answers_that_fail_in_larger_runs(), answers_that_fail_on_unusual_input()]
-            .concat()
-    {
-        let verdict = judge_log(name.split(':').next().unwrap(), &rules);
+
+    for (name, rules) in answers.concat() {
+        let lab = name.split(':').next().unwrap();
+        let verdict = judge_log(lab, &rules);
         let shown = verdict.shown.as_ref().unwrap_or_else(|| panic!("{name}: {verdict:?}"));
 
         // The saved run is a valid script for any version of the rules, and the solutions violate no invariant in it.
         let script = Script::parse(&shown.own).expect(name);
-        let solution_replay = script
-            .corrected(new_world(&script.header, &solution()))
-            .replay(new_world(&script.header, &solution()), &mut ());
+        let correct_world = || new_world(&script.header, &solution());
+        let solution_replay = script.corrected(correct_world()).replay(correct_world(), &mut ());
         assert_eq!(solution_replay.expect(name).violated, [], "{name}");
 
         assert!(verdict.text().lines().count() <= 48, "{name}: {}", verdict.text());
@@ -286,7 +287,8 @@ fn answer_that_applies_a_losing_membership_change_fails() {
     let rules = with_rule!(voters: move |slot, log, alpha| {
         let voted_values = log.votes.iter().map(|(slot, vote)| (*slot, vote.value.clone()));
         let changes = voted_values.filter(|(_, value)| new_voters(value).is_some());
-        voters(slot, &Log { chosen: &log.chosen.clone().into_iter().chain(changes).collect(), ..*log }, alpha)
+        let chosen = log.chosen.clone().into_iter().chain(changes).collect();
+        voters(slot, &Log { chosen: &chosen, ..*log }, alpha)
     });
 
     let mistake = judge_log("members", &rules).mistake.expect("a mistake");

@@ -56,33 +56,37 @@ pub(crate) fn clears_promise_after_voting(acceptor: &mut Acceptor, vote: Vote, d
 }
 
 /// Picks the most frequent value. The `HashMap` breaks ties at random, which makes the rule nondeterministic.
-pub(crate) fn most_frequent(reports: &[Vote], own: char) -> char {
+pub(crate) fn most_frequent(reports: &[Vote], own_value: char) -> char {
     let mut counts = HashMap::new();
     for vote in reports {
         *counts.entry(vote.value).or_insert(0) += 1;
     }
-    counts.into_iter().max_by_key(|(_, count)| *count).map_or(own, |(value, _)| value)
+    counts.into_iter().max_by_key(|(_, count)| *count).map_or(own_value, |(value, _)| value)
 }
 
 /// Picks the most frequent value, and uses the ballots only to break ties. This works in a three-node cluster.
-pub(crate) fn most_frequent_then_highest(reports: &[Vote], own: char) -> char {
+pub(crate) fn most_frequent_then_highest(reports: &[Vote], own_value: char) -> char {
     let frequency = |vote: &Vote| reports.iter().filter(|other| other.value == vote.value).count();
-    reports.iter().max_by_key(|vote| (frequency(vote), vote.ballot)).map_or(own, |vote| vote.value)
+    reports.iter().max_by_key(|vote| (frequency(vote), vote.ballot)).map_or(own_value, |vote| vote.value)
 }
 
-pub(crate) fn ignores_votes_for_own_value(reports: &[Vote], own: char) -> char {
-    let other_votes = reports.iter().filter(|vote| vote.value != own);
-    other_votes.max_by_key(|vote| vote.ballot).map_or(own, |vote| vote.value)
+pub(crate) fn ignores_votes_for_own_value(reports: &[Vote], own_value: char) -> char {
+    let other_votes = reports.iter().filter(|vote| vote.value != own_value);
+    other_votes.max_by_key(|vote| vote.ballot).map_or(own_value, |vote| vote.value)
 }
 
-pub(crate) fn prefers_own_value(reports: &[Vote], own: char) -> char {
-    if reports.iter().any(|vote| vote.value == own) { own } else { (Rules::CORRECT.choose)(reports, own) }
+pub(crate) fn prefers_own_value(reports: &[Vote], own_value: char) -> char {
+    if reports.iter().any(|vote| vote.value == own_value) {
+        own_value
+    } else {
+        (Rules::CORRECT.choose)(reports, own_value)
+    }
 }
 
 /// Counts only each node's last vote. This is safe, but it can report a value too late.
-pub(crate) fn counts_only_last_votes(arrived: &[(NodeId, Vote)], nodes: usize) -> Option<char> {
-    let last_votes: BTreeMap<NodeId, Vote> = arrived.iter().cloned().collect();
-    (Rules::CORRECT.count)(&last_votes.into_iter().collect::<Vec<_>>(), nodes)
+pub(crate) fn counts_only_last_votes(received_votes: &[(NodeId, Vote)], node_count: usize) -> Option<char> {
+    let last_votes: BTreeMap<NodeId, Vote> = received_votes.iter().cloned().collect();
+    (Rules::CORRECT.count)(&last_votes.into_iter().collect::<Vec<_>>(), node_count)
 }
 
 pub(crate) fn swaps_refusal_ballots(node: &mut Parts, event: Event, out: &mut Effects) {
@@ -107,11 +111,11 @@ pub(crate) fn retries_on_every_refusal(node: &mut Parts, event: Event, out: &mut
     }
 }
 
-pub(crate) fn waits_for_all_nodes(arrived: &[(NodeId, Vote)], nodes: usize) -> Option<char> {
-    let voters = |vote: &Vote| -> BTreeSet<NodeId> {
-        arrived.iter().filter(|(_, other)| other == vote).map(|(from, _)| *from).collect()
+pub(crate) fn waits_for_all_nodes(received_votes: &[(NodeId, Vote)], node_count: usize) -> Option<char> {
+    let voters_for = |vote: &Vote| -> BTreeSet<NodeId> {
+        received_votes.iter().filter(|(_, other)| other == vote).map(|(from, _)| *from).collect()
     };
-    arrived.iter().map(|(_, vote)| vote).find(|vote| voters(vote).len() == nodes).map(|vote| vote.value)
+    received_votes.iter().map(|(_, vote)| vote).find(|vote| voters_for(vote).len() == node_count).map(|vote| vote.value)
 }
 
 /// Neither stores its promise nor reports its vote.
@@ -162,6 +166,6 @@ pub(crate) fn refuses_after_round_200(acceptor: &mut Acceptor, vote: Vote, disk:
     if vote.ballot.round > 200 { Answer::Refuse } else { (Rules::CORRECT.accept)(acceptor, vote, disk) }
 }
 
-pub(crate) fn truncates_rounds(reports: &[Vote], own: char) -> char {
-    reports.iter().max_by_key(|vote| (vote.ballot.round as u32, vote.ballot.node)).map_or(own, |vote| vote.value)
+pub(crate) fn truncates_rounds(reports: &[Vote], own_value: char) -> char {
+    reports.iter().max_by_key(|vote| (vote.ballot.round as u32, vote.ballot.node)).map_or(own_value, |vote| vote.value)
 }

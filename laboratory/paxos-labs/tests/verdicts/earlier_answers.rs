@@ -8,10 +8,10 @@ use paxos_labs::{LABS, Rules, choose::Vote};
 use crate::{CORRECT, SHORT_SEARCH, grade, unusual_answers};
 
 /// A correct answer to lab 3 that sorts the votes and takes the first one with the highest ballot.
-pub(crate) fn choose_by_sorting(reports: &[Vote], own: char) -> char {
+pub(crate) fn choose_by_sorting(reports: &[Vote], own_value: char) -> char {
     let mut reports = reports.to_vec();
     reports.sort_by_key(|vote| std::cmp::Reverse(vote.ballot));
-    reports.first().map_or(own, |vote| vote.value)
+    reports.first().map_or(own_value, |vote| vote.value)
 }
 
 /// Correct answers to labs 1 to 4, all of which differ from the solutions.
@@ -44,11 +44,12 @@ fn with_earlier_answers(lab_count: usize, student: Rules, rules: Rules) -> Rules
 
 #[test]
 fn wrong_versions_fail_with_any_correct_earlier_answers() {
-    for (earlier_labs, lab) in LABS.iter().enumerate().skip(1) {
+    for (earlier_lab_count, lab) in LABS.iter().enumerate().skip(1) {
         for version in lab.wrong {
             let expected = grade(lab.name, version.rules, SHORT_SEARCH).mistake;
             for (number, student) in STUDENTS.into_iter().enumerate() {
-                let verdict = grade(lab.name, with_earlier_answers(earlier_labs, student, version.rules), SHORT_SEARCH);
+                let verdict =
+                    grade(lab.name, with_earlier_answers(earlier_lab_count, student, version.rules), SHORT_SEARCH);
                 assert_eq!(verdict.mistake, expected, "{} of student {number}", version.mistake.name);
                 assert!(verdict.shown.is_some(), "no run shows {} of student {number}", version.mistake.name);
             }
@@ -58,9 +59,9 @@ fn wrong_versions_fail_with_any_correct_earlier_answers() {
 
 #[test]
 fn solutions_pass_with_any_correct_earlier_answers() {
-    for (earlier_labs, lab) in LABS.iter().enumerate().skip(1) {
+    for (earlier_lab_count, lab) in LABS.iter().enumerate().skip(1) {
         for (number, student) in STUDENTS.into_iter().enumerate() {
-            let verdict = grade(lab.name, with_earlier_answers(earlier_labs, student, lab.solution), 3_000);
+            let verdict = grade(lab.name, with_earlier_answers(earlier_lab_count, student, lab.solution), 3_000);
             assert_eq!(verdict.mistake, None, "{} of student {number}", lab.name);
         }
     }

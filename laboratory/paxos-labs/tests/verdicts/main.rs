@@ -1,5 +1,5 @@
 //! Tests the grader's verdicts for labs 1 to 6. In each lab, the starter code and every known wrong version must fail
-//! with the expected message, and the solution must pass.
+//! with the expected message, and the solution must pass. Codes such as A1 and P1 name the known bugs.
 
 #![expect(unreachable_pub, reason = "students write `pub` too, because the program of a student needs their function")]
 
@@ -48,7 +48,8 @@ const FULL_SEARCH: usize = Lab::STATES;
 const SHORT_SEARCH: usize = 10_000;
 
 fn grade(lab_name: &str, rules: Rules, max_states: usize) -> Verdict {
-    judge(LABS.iter().find(|lab| lab.name == lab_name).expect("the lab exists"), Box::leak(Box::new(rules)), max_states)
+    let lab = LABS.iter().find(|lab| lab.name == lab_name).expect("the lab exists");
+    judge(lab, Box::leak(Box::new(rules)), max_states)
 }
 
 /// Checks that `verdict` is a failure that fits on a screen, and appends a one-line summary of it to `text`.
@@ -91,8 +92,8 @@ fn every_wrong_version_fails_with_a_distinct_message() {
     assert_matches_golden("tests/verdicts.txt", &text);
 }
 
-/// Covers mistakes that students make but that no mutant has. If an answer has two bugs, the message must describe the
-/// one that the run shows, and the chapter must explain that same bug.
+/// Covers mistakes that students make but that no known wrong version has. If an answer has two bugs, the message must
+/// describe the one that the run shows, and the chapter must explain that same bug.
 #[test]
 fn common_mistakes_are_explained() {
     let prepare = |prepare| ("promise", Rules { prepare, ..CORRECT });
@@ -100,7 +101,9 @@ fn common_mistakes_are_explained() {
     let choose = |choose| ("choose", Rules { choose, ..CORRECT });
     let count = |count| ("count", Rules { count, ..CORRECT });
     let step = |step| ("decide", Rules { step, ..CORRECT });
+    let replay = |replay| ("decide", Rules { replay, ..CORRECT });
 
+    // The flags of `partial_accept` are: compares ballots, raises the promise, writes the vote, waits for the sync.
     let mistakes = [
         ("reports no vote, and does not remember", FULL_SEARCH, prepare(common_mistakes::forgets_promise_and_vote)),
         (
@@ -147,11 +150,7 @@ fn common_mistakes_are_explained() {
         ("never votes after round 200", SHORT_SEARCH, accept(common_mistakes::refuses_after_round_200)),
         ("keeps 32 bits of a round", SHORT_SEARCH, choose(common_mistakes::truncates_rounds)),
         ("compares only rounds", SHORT_SEARCH, count(unusual_answers::compares_only_rounds)),
-        (
-            "restores only its first rounds",
-            SHORT_SEARCH,
-            ("decide", Rules { replay: common_mistakes::restores_only_early_rounds, ..CORRECT }),
-        ),
+        ("restores only its first rounds", SHORT_SEARCH, replay(common_mistakes::restores_only_early_rounds)),
         ("waits for all nodes", SHORT_SEARCH, count(common_mistakes::waits_for_all_nodes)),
         ("keeps only the last vote of each node", SHORT_SEARCH, count(common_mistakes::counts_only_last_votes)),
         (
@@ -161,11 +160,7 @@ fn common_mistakes_are_explained() {
         ),
         ("swaps the ballots of a refusal", SHORT_SEARCH, step(common_mistakes::swaps_refusal_ballots)),
         ("proposes after it has learned a value", SHORT_SEARCH, step(unusual_answers::proposes_after_learning)),
-        (
-            "restores no vote",
-            SHORT_SEARCH,
-            ("decide", Rules { replay: unusual_answers::never_restores_votes, ..CORRECT }),
-        ),
+        ("restores no vote", SHORT_SEARCH, replay(unusual_answers::never_restores_votes)),
         ("opens a ballot after each refusal", SHORT_SEARCH, step(common_mistakes::retries_on_every_refusal)),
     ];
 
@@ -178,7 +173,8 @@ fn common_mistakes_are_explained() {
 
 #[test]
 fn verdict_on_the_first_starter_includes_a_diagram() {
-    let text = judge(&LABS[0], &STARTERS[0].1, SHORT_SEARCH).text();
+    let (_, starter) = &STARTERS[0];
+    let text = judge(&LABS[0], starter, SHORT_SEARCH).text();
     assert!(text.contains("    violates Agreement") && text.contains("\n n1      n2      n3\n"), "{text}");
 }
 
@@ -245,23 +241,13 @@ fn conformance_suite_catches_bugs_in_later_rounds() {
         mistake.is_some_and(|mistake| mistake.starts_with(event) && mistake.ends_with("but your code ignored it"))
     };
 
-    assert!(
-        reports_ignored(lost_promise.mistake.as_deref(), "restarted with `Promised b"),
-        "{:?}",
-        lost_promise.mistake
-    );
+    let mistake = lost_promise.mistake.as_deref();
+    assert!(reports_ignored(mistake, "restarted with `Promised b"), "{mistake:?}");
     assert!(lost_promise.shown.is_some_and(|shown| shown.script.lines().count() < 40), "the run is short");
 
-    assert!(
-        reports_ignored(ignored_prepare.mistake.as_deref(), "received `Prepare b"),
-        "{:?}",
-        ignored_prepare.mistake
-    );
-    assert!(
-        ignored_prepare.consequence.contains("some clients never get a response"),
-        "{}",
-        ignored_prepare.consequence
-    );
+    let Verdict { mistake, consequence, .. } = ignored_prepare;
+    assert!(reports_ignored(mistake.as_deref(), "received `Prepare b"), "{mistake:?}");
+    assert!(consequence.contains("some clients never get a response"), "{consequence}");
 }
 
 #[test]

@@ -154,24 +154,24 @@ pub(crate) fn never_restores_votes(node: &mut Parts, record: Record) {
 }
 
 /// Treats two votes as a majority, whatever the size of the cluster.
-pub(crate) fn assumes_three_nodes(arrived: &[(NodeId, Vote)], _: usize) -> Option<char> {
-    (Rules::CORRECT.count)(arrived, 3)
+pub(crate) fn assumes_three_nodes(received_votes: &[(NodeId, Vote)], _: usize) -> Option<char> {
+    (Rules::CORRECT.count)(received_votes, 3)
 }
 
 /// Treats ballots with the same round as equal, ignoring their node IDs.
-pub(crate) fn compares_only_rounds(arrived: &[(NodeId, Vote)], nodes: usize) -> Option<char> {
-    let mut arrived = arrived.to_vec();
-    for (_, vote) in &mut arrived {
+pub(crate) fn compares_only_rounds(received_votes: &[(NodeId, Vote)], node_count: usize) -> Option<char> {
+    let mut relabelled_votes = received_votes.to_vec();
+    for (_, vote) in &mut relabelled_votes {
         vote.ballot.node = NodeId(1);
     }
-    (Rules::CORRECT.count)(&arrived, nodes)
+    (Rules::CORRECT.count)(&relabelled_votes, node_count)
 }
 
 /// Correct, even though its `HashMap` iterates over the votes in a different order on each call.
-pub(crate) fn counts_in_hash_map(arrived: &[(NodeId, Vote)], nodes: usize) -> Option<char> {
-    let mut voters = HashMap::<&Vote, HashSet<NodeId>>::new();
-    for (from, vote) in arrived {
-        voters.entry(vote).or_default().insert(*from);
+pub(crate) fn counts_in_hash_map(received_votes: &[(NodeId, Vote)], node_count: usize) -> Option<char> {
+    let mut voters_by_vote = HashMap::<&Vote, HashSet<NodeId>>::new();
+    for (from, vote) in received_votes {
+        voters_by_vote.entry(vote).or_default().insert(*from);
     }
-    voters.into_iter().find(|(_, voters)| 2 * voters.len() > nodes).map(|(vote, _)| vote.value)
+    voters_by_vote.into_iter().find(|(_, voters)| 2 * voters.len() > node_count).map(|(vote, _)| vote.value)
 }
