@@ -47,27 +47,29 @@ fn main() {
         files.push(root.join(folder).join("Cargo.toml"));
         collect_files(&root.join(folder).join("src"), &mut files);
     }
+
     // The crates also include files from outside their `src` directories.
     let lab_folders = ["paxos-labs/labs", "paxos-lab-log/labs", "paxos-project/labs"];
     for folder in lab_folders.into_iter().chain(["paxos-lab-node/examples", "paxos-mutants/scripts"]) {
         collect_files(&root.join("laboratory").join(folder), &mut files);
     }
+
     // The lock file pins all external crates, so that a new release of one can't break the grader.
     files.push(root.join("Cargo.lock"));
     files.sort();
 
     // Write the files as an array of `(path, contents)` pairs, which `src/course.rs` includes.
-    let mut array = String::from("[\n");
+    let mut array_source = String::from("[\n");
     for file in &files {
         let name = file.strip_prefix(&root).expect("a file of the workspace").to_string_lossy().replace('\\', "/");
         println!("cargo::rerun-if-changed={}", file.display());
         let text = fs::read_to_string(file).expect("a source file of the grader");
-        _ = writeln!(array, "    ({name:?}, {text:?}),");
+        _ = writeln!(array_source, "    ({name:?}, {text:?}),");
     }
-    _ = writeln!(array, "    (\"Cargo.toml\", {:?}),\n]", workspace_manifest(&root));
+    _ = writeln!(array_source, "    (\"Cargo.toml\", {:?}),\n]", workspace_manifest(&root));
 
     let out_file = PathBuf::from(env::var("OUT_DIR").expect("cargo sets it")).join("judge.rs");
-    fs::write(out_file, array).expect("the list can be written");
+    fs::write(out_file, array_source).expect("the list can be written");
 }
 
 /// Adds all files under `folder` to `files`, except those named `tests.rs`.
@@ -96,12 +98,14 @@ fn workspace_manifest(root: &Path) -> String {
         if line.starts_with('[') {
             is_shared_section = line.starts_with("[workspace.");
         }
+        if !is_shared_section || line.starts_with('#') {
+            continue;
+        }
+
         let disables_features =
             ["paxos-sim = { path", "paxos-trace = { path"].iter().any(|prefix| line.starts_with(prefix));
         let line = if disables_features { line.replace(" }", ", default-features = false }") } else { line.to_owned() };
-        if is_shared_section && !line.starts_with('#') {
-            _ = writeln!(manifest, "{line}");
-        }
+        _ = writeln!(manifest, "{line}");
     }
     manifest
 }

@@ -41,33 +41,20 @@ use super::{
 /// Builds the node, runs the cluster, and prints what happens.
 pub(super) fn run(flags: &Flags, folder: &LabFolder) -> anyhow::Result<ExitCode> {
     let is_started = |lab| folder.state(lab) != LabState::NotStarted;
-    let is_project =
-        flags.project || (!flags.solutions && is_started(course::project_lab()) && !course::log_labs().any(is_started));
+    let has_started_only_project = || is_started(course::project_lab()) && !course::log_labs().any(is_started);
+    let is_project = flags.project || (!flags.solutions && has_started_only_project());
     let labs: Vec<&Lab> = if is_project { vec![course::project_lab()] } else { course::log_labs().collect() };
 
-    let labs_in = |states: &[LabState]| -> Vec<&str> {
+    let lab_names_in_states = |states: &[LabState]| -> Vec<&str> {
         labs.iter().filter(|lab| states.contains(&folder.state(lab))).map(|lab| lab.name).collect()
     };
-    let started = labs_in(&[LabState::Passed, LabState::Started, LabState::Changed]);
-    let not_started = labs_in(&[LabState::NotStarted]);
-    let not_passed = labs_in(&[LabState::Started, LabState::Changed]);
+    let started = lab_names_in_states(&[LabState::Passed, LabState::Started, LabState::Changed]);
+    let not_started = lab_names_in_states(&[LabState::NotStarted]);
+    let not_passed = lab_names_in_states(&[LabState::Started, LabState::Changed]);
     let command = lab_command();
 
-    if let Some(first) = not_started.first()
-        && !flags.solutions
-    {
-        let option = if is_project { " --project" } else { "" };
-        let missing = if not_started.len() == 1 {
-            format!("the lab `{first}`")
-        } else {
-            format!("these labs: {}", not_started.join(", "))
-        };
-        let message = format!(
-            "cannot run the cluster, because you haven't started {missing}\n\
-             help: run `{command} next {first}`, or use the reference solutions with \
-             `{command} cluster --solutions{option}`"
-        );
-        return Err(invalid(message).into());
+    if !not_started.is_empty() && !flags.solutions {
+        return Err(invalid(not_started_message(&not_started, is_project)).into());
     }
 
     let print: fn(&str) = if flags.json { |_| {} } else { |line| say(line) };
@@ -79,10 +66,11 @@ pub(super) fn run(flags: &Flags, folder: &LabFolder) -> anyhow::Result<ExitCode>
     }
     print("");
 
-    let mut result = json!({
+    let mut json_report = json!({
         "own": started, "not_passed": not_passed, "solutions": not_started,
         "acknowledged": 0, "text": null, "story": [], "history": null,
     });
+
     let _lock = folder.lock()?;
     let stop = stop_on_interrupt()?;
     let bug = match build(&write_node_package(folder, &labs, &stop)?)? {
@@ -90,12 +78,12 @@ pub(super) fn run(flags: &Flags, folder: &LabFolder) -> anyhow::Result<ExitCode>
             let run_dir = folder.path.join("runs/cluster");
             recreate_dir(&run_dir).with_context(|| format!("cannot create {}", run_dir.display()))?;
             let nodes = Nodes::new(executable, &run_dir, Duration::from_secs(flags.patience), stop)?;
-            run_scenario(&Scenario::new(nodes, print), &run_dir, &mut result)?
+            run_scenario(&Scenario::new(nodes, print), &run_dir, &mut json_report)?
         }
         Err(_) => Some("your code does not compile (see the compiler's errors)".to_owned()),
     };
 
-    if let Some(history_path) = result["history"].as_str() {
+    if let Some(history_path) = json_report["history"].as_str() {
         print(&format!("\nHistory:       {} judge {}", called(), quoted(history_path)));
     }
     print("Not tested:    snapshots and membership changes");
@@ -105,12 +93,30 @@ pub(super) fn run(flags: &Flags, folder: &LabFolder) -> anyhow::Result<ExitCode>
     let success_message = if not_passed.is_empty() { PASSED_MESSAGE } else { UNCHECKED_MESSAGE };
     print(&format!("\n{}.", bug.as_deref().map_or_else(|| success_message.to_owned(), capitalise)));
 
-    result["passed"] = json!(bug.is_none() && not_passed.is_empty());
-    result["mistake"] = json!(bug);
+    json_report["passed"] = json!(bug.is_none() && not_passed.is_empty());
+    json_report["mistake"] = json!(bug);
     if flags.json {
-        say(result);
+        say(json_report);
     }
     Ok(ExitCode::from(u8::from(bug.is_some())))
+}
+
+/// Explains that the cluster needs the labs in `lab_names`, which must not be empty.
+fn not_started_message(lab_names: &[&str], is_project: bool) -> String {
+    let command = lab_command();
+    let first = lab_names[0];
+    let option = if is_project { " --project" } else { "" };
+    let missing = if lab_names.len() == 1 {
+        format!("the lab `{first}`")
+    } else {
+        format!("these labs: {}", lab_names.join(", "))
+    };
+
+    format!(
+        "cannot run the cluster, because you haven't started {missing}\n\
+         help: run `{command} next {first}`, or use the reference solutions with \
+         `{command} cluster --solutions{option}`"
+    )
 }
 
 /// Writes the cargo package for the node. It uses the reference solution for any lab that the student hasn't started.
@@ -130,18 +136,15 @@ fn write_node_package(folder: &LabFolder, labs: &[&Lab], stop: &Arc<AtomicBool>)
         write_file(&package.join("src").join(lab.name).with_extension("rs"), answer)?;
     }
 
+    // The example becomes `main.rs`. Without its `#[path]` attributes, its modules refer to the files written above.
     let (example, dependencies) =
         if labs[0].is_project { ("project_node", PROJECT_DEPENDENCIES) } else { ("lab_node", LOG_DEPENDENCIES) };
-    let main_lines =
-        course::embedded_file(&format!("laboratory/paxos-lab-node/examples/{example}.rs")).split_inclusive('\n');
-    write_file(
-        &package.join("src/main.rs"),
-        main_lines.filter(|line| !line.starts_with("#[path")).collect::<String>(),
-    )?;
-    write_file(
-        &package.join("Cargo.toml"),
-        [include_str!("cluster/manifest.toml"), dependencies, grader_dependency].concat(),
-    )?;
+    let example_source = course::embedded_file(&format!("laboratory/paxos-lab-node/examples/{example}.rs"));
+    let main_source: String = example_source.split_inclusive('\n').filter(|line| !line.starts_with("#[path")).collect();
+    write_file(&package.join("src/main.rs"), main_source)?;
+
+    let manifest = [include_str!("cluster/manifest.toml"), dependencies, grader_dependency].concat();
+    write_file(&package.join("Cargo.toml"), manifest)?;
     write_file(&package.join("Cargo.lock"), course::embedded_file("Cargo.lock"))?;
 
     Ok(Program {
@@ -162,22 +165,25 @@ fn recreate_dir(dir: &Path) -> std::io::Result<()> {
     fs::create_dir_all(dir)
 }
 
-/// Runs the scenario, saves its history in `run_dir` and adds the outcome to `result`. Returns a description of the bug
-/// that it found, if any.
-fn run_scenario(scenario: &Scenario, run_dir: &Path, result: &mut Value) -> anyhow::Result<Option<String>> {
-    let (text, bug) = match scenario.run() {
+/// Runs the scenario, saves its history in `run_dir` and adds the outcome to `json_report`. Returns a description of
+/// the bug that it found, if any.
+fn run_scenario(scenario: &Scenario, run_dir: &Path, json_report: &mut Value) -> anyhow::Result<Option<String>> {
+    let (final_text, bug) = match scenario.run() {
         Ok(text) => (Some(text), None),
-        Err(error) => (None, Some(error.downcast::<StudentBug>()?.0)),
+        Err(error) => {
+            let StudentBug(description) = error.downcast()?;
+            (None, Some(description))
+        }
     };
 
     let history = scenario.history();
-    let file = run_dir.join("history.ndjson");
-    save_history(&history.to_calls(), &file)?;
+    let history_path = run_dir.join("history.ndjson");
+    save_history(&history.to_calls(), &history_path)?;
 
-    result["acknowledged"] = json!(history.acknowledged_write_count());
-    result["text"] = json!(text);
-    result["story"] = json!(scenario.narration());
-    result["history"] = json!(file.display().to_string());
+    json_report["acknowledged"] = json!(history.acknowledged_write_count());
+    json_report["text"] = json!(final_text);
+    json_report["story"] = json!(scenario.narration());
+    json_report["history"] = json!(history_path.display().to_string());
     Ok(bug)
 }
 

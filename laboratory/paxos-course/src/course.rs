@@ -56,7 +56,8 @@ pub(crate) fn project_lab() -> &'static Lab {
     all_labs().iter().find(|lab| lab.is_project).expect("the project is a lab")
 }
 
-/// Assembles the lab that a starter file belongs to. Returns `None` for any other embedded file.
+/// Assembles the lab that a starter file such as
+/// `laboratory/paxos-lab-log/labs/7-slots/starter.rs` belongs to. Returns `None` for any other embedded file.
 fn lab_from_starter(&(path, starter): &(&'static str, &'static str)) -> Option<Lab> {
     let folder = path.strip_suffix("/starter.rs")?;
     let (package, dir_name) = folder.split_once("/labs/")?;
@@ -81,11 +82,11 @@ fn lab_from_starter(&(path, starter): &(&'static str, &'static str)) -> Option<L
 
 /// Returns the contents of the file at `path` in [`SOURCES`].
 pub(super) fn embedded_file(path: &str) -> &'static str {
-    SOURCES
+    let (_, contents) = SOURCES
         .iter()
         .find(|(embedded_path, _)| *embedded_path == path)
-        .expect("`build.rs` embeds all of the grader's files")
-        .1
+        .expect("`build.rs` embeds all of the grader's files");
+    contents
 }
 
 /// Splits a file into hints, which are separated by `---` lines. Accepts both Unix and Windows line endings.

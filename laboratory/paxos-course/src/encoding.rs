@@ -14,9 +14,9 @@ pub(super) fn decode(bytes: &[u8]) -> Result<String, &'static str> {
     };
 
     // A literal may contain the odd NUL character, but more than a few almost always mean a binary file.
-    if text.matches('\0').count() > MAX_NUL_CHARS
-        || DOCUMENT_SIGNATURES.iter().any(|signature| text.starts_with(signature))
-    {
+    let is_binary = text.matches('\0').count() > MAX_NUL_CHARS;
+    let is_document = DOCUMENT_SIGNATURES.iter().any(|signature| text.starts_with(signature));
+    if is_binary || is_document {
         return Err(NOT_TEXT_ERROR);
     }
 
@@ -27,8 +27,9 @@ pub(super) fn decode(bytes: &[u8]) -> Result<String, &'static str> {
 }
 
 fn decode_utf16(bytes: &[u8], to_code_unit: fn([u8; 2]) -> u16) -> Result<String, &'static str> {
-    let (pairs, []) = bytes.as_chunks() else { return Err(NOT_TEXT_ERROR) };
-    char::decode_utf16(pairs.iter().copied().map(to_code_unit)).collect::<Result<_, _>>().map_err(|_| NOT_TEXT_ERROR)
+    let (byte_pairs, []) = bytes.as_chunks() else { return Err(NOT_TEXT_ERROR) };
+    let code_units = byte_pairs.iter().copied().map(to_code_unit);
+    char::decode_utf16(code_units).collect::<Result<_, _>>().map_err(|_| NOT_TEXT_ERROR)
 }
 
 /// Decodes UTF-8, treating invalid bytes as Latin-1. A file that has been through two editors may mix both.

@@ -1,5 +1,4 @@
-//! File system utilities: normalising paths, writing files into directories that may not exist yet, and hashing a
-//! directory tree.
+//! File system utilities for resolving and quoting paths, writing and removing files, and hashing a directory tree.
 
 use std::{
     fs::{self, File},
@@ -50,7 +49,8 @@ pub(super) fn create_file(path: &Path, contents: impl AsRef<[u8]>) -> anyhow::Re
 
 /// Writes a file only if its contents differ, because a new modification time would make cargo rebuild.
 pub(super) fn write_if_changed(path: &Path, text: &str) -> anyhow::Result<()> {
-    if fs::read_to_string(path).ok().as_deref() == Some(text) { Ok(()) } else { write_file(path, text) }
+    let is_unchanged = fs::read_to_string(path).is_ok_and(|existing| existing == text);
+    if is_unchanged { Ok(()) } else { write_file(path, text) }
 }
 
 /// Removes the files, ignoring any that don't exist.
@@ -73,9 +73,10 @@ pub(super) fn to_toml_string(path: &Path) -> anyhow::Result<String> {
 
 /// Feeds the names and contents of all files under `folder` into `hasher`.
 pub(super) fn hash_files(folder: &Path, hasher: &mut impl Hasher) {
-    let mut paths: Vec<PathBuf> =
-        fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path()).collect();
+    let readable_entries = fs::read_dir(folder).into_iter().flatten().flatten();
+    let mut paths: Vec<PathBuf> = readable_entries.map(|entry| entry.path()).collect();
     paths.sort();
+
     for path in paths {
         (path.file_name(), fs::read(&path).ok()).hash(hasher);
         if !path.is_symlink() {

@@ -62,6 +62,8 @@ impl LabFolder {
             if let Some(lab_folder) = current_dir.ancestors().find(|folder| is_lab_folder(folder)) {
                 return Ok(Self { path: lab_folder.to_owned() });
             }
+
+            // By default, the folder is next to the enclosing workspace, or else in the current directory.
             let parent = enclosing_workspace(&current_dir).and_then(Path::parent).unwrap_or(&current_dir);
             return Self::try_from_path(parent.join("paxos-labs"));
         };
@@ -174,10 +176,9 @@ impl LabFolder {
         let (backup, passed_backup) = self.next_backup_paths(lab);
         create_file(&backup, self.read_answer(lab)?)?;
         if self.state(lab) == LabState::Changed {
-            create_file(
-                &passed_backup,
-                fs::read(self.passed_copy_path(lab)).context("cannot read the copy of your passing answer")?,
-            )?;
+            let passed_answer =
+                fs::read(self.passed_copy_path(lab)).context("cannot read the copy of your passing answer")?;
+            create_file(&passed_backup, passed_answer)?;
         }
 
         write_file(&self.answer_path(lab), with_program_name(lab.starter))?;
@@ -201,7 +202,8 @@ impl LabFolder {
         if let Ok(previous) = fs::read(&passed_copy)
             && previous != answer
         {
-            create_file(&self.next_backup_paths(lab).1, previous)?;
+            let (_, passed_backup) = self.next_backup_paths(lab);
+            create_file(&passed_backup, previous)?;
         }
         write_file(&passed_copy, answer)
     }
@@ -210,7 +212,8 @@ impl LabFolder {
     pub(super) fn record_failure(&self, lab: &Lab, answer: &[u8]) -> anyhow::Result<()> {
         let passed_copy = self.passed_copy_path(lab);
         if fs::read(&passed_copy).is_ok_and(|contents| contents == answer) {
-            create_file(&self.next_backup_paths(lab).1, answer)?;
+            let (_, passed_backup) = self.next_backup_paths(lab);
+            create_file(&passed_backup, answer)?;
             remove_files(&[passed_copy])?;
         }
         Ok(())
@@ -224,9 +227,9 @@ impl LabFolder {
     pub(super) fn advance_hint(&self, lab: &Lab) -> anyhow::Result<usize> {
         let shown_count =
             fs::read_to_string(self.hint_count_path(lab)).ok().and_then(|text| text.trim().parse().ok()).unwrap_or(0);
-        let next = usize::min(shown_count + 1, lab.hints.len());
-        write_file(&self.hint_count_path(lab), format!("{next}\n"))?;
-        Ok(next)
+        let hint_number = usize::min(shown_count + 1, lab.hints.len());
+        write_file(&self.hint_count_path(lab), format!("{hint_number}\n"))?;
+        Ok(hint_number)
     }
 
     /// Saves the failing run and returns the paths of its script and drawing, or `None` if the failure has no run. The
@@ -288,26 +291,7 @@ impl LabFolder {
     /// grader if it came from another version of this program.
     pub(super) fn update_generated_files(&self) -> anyhow::Result<()> {
         let grader_dir = self.path.join("judge");
-        let version = hash_line(SOURCES);
-        if fs::read_to_string(grader_dir.join(VERSION_FILE)).ok().as_deref() != Some(&version) {
-            remove_obsolete_files(&grader_dir, &grader_dir)
-                .with_context(|| format!("cannot replace {}", grader_dir.display()))?;
-
-            // Cargo compares only modification times, and the clock may have gone back since the last build.
-            let has_changed =
-                |(path, text): &(&str, &str)| fs::read_to_string(grader_dir.join(path)).ok().as_deref() != Some(text);
-            let target = self.path.join("target");
-            if SOURCES.iter().any(has_changed) && target.exists() {
-                fs::remove_dir_all(&target).with_context(|| format!("cannot remove {}", target.display()))?;
-            }
-
-            for (path, text) in SOURCES {
-                write_if_changed(&grader_dir.join(path), text)?;
-            }
-            // Cargo drops the crates that the grader doesn't need from this file, and keeps the other versions pinned.
-            write_file(&self.path.join("Cargo.lock"), course::embedded_file("Cargo.lock"))?;
-            write_file(&grader_dir.join(VERSION_FILE), version)?;
-        }
+        self.update_grader(&grader_dir)?;
 
         // The student's editor needs these programs to show types and errors in the answers.
         for Lab { name, main_template, .. } in self.started_labs() {
@@ -315,24 +299,56 @@ impl LabFolder {
             write_if_changed(&grader_dir.join("programs").join(name).with_extension("rs"), &source)?;
         }
         self.write_manifest(&[])?;
+        self.write_cargo_alias()?;
 
-        // This alias makes `cargo paxos lab` work inside the folder too. Rewrite it in case the workspace has moved.
+        let gitignore = self.path.join(".gitignore");
+        if !gitignore.exists() {
+            write_file(&gitignore, "/.cargo\n/judge\n/target\n")?;
+        }
+        Ok(())
+    }
+
+    /// Copies the embedded source code to `grader_dir`, unless this version is already there.
+    fn update_grader(&self, grader_dir: &Path) -> anyhow::Result<()> {
+        let version = hash_line(SOURCES);
+        let version_file = grader_dir.join(VERSION_FILE);
+        if fs::read_to_string(&version_file).is_ok_and(|installed| installed == version) {
+            return Ok(());
+        }
+
+        remove_obsolete_files(grader_dir, grader_dir)
+            .with_context(|| format!("cannot replace {}", grader_dir.display()))?;
+
+        // Discard earlier builds. Cargo compares only modification times, and the clock may have gone back.
+        let has_changed =
+            |(path, text): &(&str, &str)| fs::read_to_string(grader_dir.join(path)).ok().as_deref() != Some(text);
+        let target_dir = self.path.join("target");
+        if SOURCES.iter().any(has_changed) && target_dir.exists() {
+            fs::remove_dir_all(&target_dir).with_context(|| format!("cannot remove {}", target_dir.display()))?;
+        }
+
+        for (path, text) in SOURCES {
+            write_if_changed(&grader_dir.join(path), text)?;
+        }
+        // Cargo drops the crates that the grader doesn't need from this file, and keeps the other versions pinned.
+        write_file(&self.path.join("Cargo.lock"), course::embedded_file("Cargo.lock"))?;
+        write_file(&version_file, version)
+    }
+
+    /// Writes the alias that makes `cargo paxos lab` work inside the folder too. Rewrites an existing alias in case the
+    /// workspace has moved.
+    fn write_cargo_alias(&self) -> anyhow::Result<()> {
         let config = self.path.join(".cargo/config.toml");
         let may_overwrite = fs::read_to_string(&config).map_or(!config.exists(), |text| text.starts_with(ALIAS_HEADER));
+
         if let Some(root) = paxos_quick::workspace::root()
             && called().starts_with("cargo")
             && may_overwrite
         {
             let manifest = to_toml_string(&root.join("Cargo.toml"))?;
-            write_if_changed(
-                &config,
-                &format!("{ALIAS_HEADER}paxos = [\"run\", \"--manifest-path\", {manifest}, {ALIAS_ARGUMENTS}]\n"),
-            )?;
-        }
-
-        let gitignore = self.path.join(".gitignore");
-        if !gitignore.exists() {
-            write_file(&gitignore, "/.cargo\n/judge\n/target\n")?;
+            let alias =
+                format!("{ALIAS_HEADER}paxos = [\"run\", \"--manifest-path\", {manifest}, {ALIAS_ARGUMENTS}]\n");
+            write_if_changed(&config, &alias)?;
         }
         Ok(())
     }
@@ -344,10 +360,14 @@ impl LabFolder {
         let bin_sections: String = lab_names.chain(extra_binaries.iter().copied()).map(bin_section).collect();
 
         // The student's editor builds with the default features.
-        let log = self.started_labs().any(|lab| lab.is_log).then_some("log");
-        let project = self.started_labs().any(|lab| lab.is_project).then_some("project");
-        let default_features =
-            format!("default = {:?}\n", Vec::from_iter(["rules"].into_iter().chain(log).chain(project)));
+        let mut features = vec!["rules"];
+        if self.started_labs().any(|lab| lab.is_log) {
+            features.push("log");
+        }
+        if self.started_labs().any(|lab| lab.is_project) {
+            features.push("project");
+        }
+        let default_features = format!("default = {features:?}\n");
 
         write_if_changed(&self.path.join("Cargo.toml"), &format!("{MANIFEST_HEADER}{default_features}{bin_sections}"))
     }
@@ -392,8 +412,8 @@ fn hash_line(value: impl Hash) -> String {
 /// The fixed first part of the student's `Cargo.toml`.
 const MANIFEST_HEADER: &str = include_str!("manifest.toml");
 
-/// The start of the file that defines the `cargo paxos` alias. [`LabFolder::update_generated_files`] overwrites an
-/// existing file only if it starts with this text, so the wording must not change.
+/// The start of the file that defines the `cargo paxos` alias. [`LabFolder::write_cargo_alias`] overwrites an existing
+/// file only if it starts with this text, so the wording must not change.
 const ALIAS_HEADER: &str = "# `paxos lab` writes this file.\n[alias]\n";
 /// The alias's remaining arguments to `cargo run`.
 const ALIAS_ARGUMENTS: &str = r#""--profile", "quick", "--package", "paxos-quick", "--""#;

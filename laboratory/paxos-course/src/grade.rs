@@ -61,31 +61,33 @@ pub(super) fn run(flags: &Flags, folder: &LabFolder) -> anyhow::Result<ExitCode>
     let _lock = folder.lock()?;
     let stop = stop_on_interrupt()?;
     build_graders(&submissions, folder, &stop)?;
-    let mut results = Vec::new();
+
+    let mut grades = Vec::new();
     for submission in &submissions {
-        let result = grade_submission(submission, flags, folder, &stop)?;
+        let grade = grade_submission(submission, flags, folder, &stop)?;
         if is_human_readable {
-            say(report::format_grade(&result.fields));
+            say(report::format_grade(&grade.fields));
         }
-        results.push(result);
+        grades.push(grade);
     }
 
     let ungraded_messages: Vec<String> = ungraded_files.iter().map(ungraded_message).collect();
     if !gradescope_labs.is_empty() {
-        let report = gradescope::build_results(&gradescope_labs, &results, &ungraded_messages);
-        let has_passed = report["tests"].as_array().is_some_and(|tests| report["score"] == tests.len());
-        say(report);
+        let gradescope_results = gradescope::build_results(&gradescope_labs, &grades, &ungraded_messages);
+        let has_passed =
+            gradescope_results["tests"].as_array().is_some_and(|tests| gradescope_results["score"] == tests.len());
+        say(gradescope_results);
         return Ok(ExitCode::from(u8::from(!has_passed)));
     }
 
-    let grades: Vec<Value> = results.into_iter().map(|result| result.fields).collect();
-    let students = report::summarise_students(&grades);
-    let all_passed = grades.iter().all(|grade| grade["passed"] == true);
+    let grade_objects: Vec<Value> = grades.into_iter().map(|grade| grade.fields).collect();
+    let students = report::summarise_students(&grade_objects);
+    let all_passed = grade_objects.iter().all(|grade| grade["passed"] == true);
     if flags.json {
         let paths: Vec<String> = ungraded_files.iter().map(|ungraded| ungraded.file.display().to_string()).collect();
-        say(json!({ "answers": grades, "students": students, "not_graded": paths, "isolated": false }));
+        say(json!({ "answers": grade_objects, "students": students, "not_graded": paths, "isolated": false }));
     } else if flags.csv {
-        say(report::format_csv(grades, &students, &ungraded_messages));
+        say(report::format_csv(grade_objects, &students, &ungraded_messages));
     } else {
         for student in &students {
             say(report::format_summary(student));
@@ -153,8 +155,8 @@ fn build_graders(submissions: &[Submission], folder: &LabFolder, stop: &Arc<Atom
     Ok(())
 }
 
-/// Grades one submission. If the grader fails, the submission is normally reported as not graded, so that the others
-/// can continue.
+/// Grades one submission. If the grader fails, the submission is reported as not graded, so that the others can
+/// continue. After Ctrl-C and for Gradescope, the error is returned instead.
 fn grade_submission(
     submission: &Submission,
     flags: &Flags,
@@ -162,7 +164,7 @@ fn grade_submission(
     stop: &Arc<AtomicBool>,
 ) -> anyhow::Result<Grade> {
     let Submission { student, lab, file, text, note } = submission;
-    let start = Instant::now();
+    let started_at = Instant::now();
     let fields = json!({
         "student": student, "lab": lab.map(|lab| lab.name), "file": file.display().to_string(), "note": note,
         "judged": false, "passed": false, "mistake": null, "known_mistake": null, "compiler_error": null, "run": null,
@@ -179,16 +181,19 @@ fn grade_submission(
     let outcome = match (text, lab) {
         (Ok(text), Some(lab)) => {
             grade.fields["copied"] = json!(is_copied(lab, text));
-            let program = folder.write_program(lab, text.as_bytes(), stop);
-            match program
-                .and_then(|program| grade_answer(&Program { is_submission: true, ..program.with_seed(flags.seed) }))
-            {
+            let grader_result = folder
+                .write_program(lab, text.as_bytes(), stop)
+                .and_then(|program| grade_answer(&Program { is_submission: true, ..program.with_seed(flags.seed) }));
+
+            match grader_result {
+                Ok(verdict) => Ok((verdict, lab)),
                 // Gradescope requires a score, and a failure of the grader must not turn into zero points.
                 Err(error) if stop.load(Ordering::Relaxed) || !flags.gradescope.is_empty() => return Err(error),
-                verdict => verdict.map(|verdict| (verdict, lab)).map_err(|error| format!("{error:#}")),
+                Err(error) => Err(format!("{error:#}")),
             }
         }
-        (text, _) => Err(text.clone().err().unwrap_or_default()),
+        (Ok(_), None) => Err(String::new()),
+        (Err(reason), _) => Err(reason.clone()),
     };
 
     match outcome {
@@ -205,7 +210,7 @@ fn grade_submission(
         }
     }
 
-    grade.fields["seconds"] = json!(start.elapsed().as_secs_f64());
+    grade.fields["seconds"] = json!(started_at.elapsed().as_secs_f64());
     Ok(grade)
 }
 
@@ -250,34 +255,39 @@ fn save_failing_run(
 
     let file = &submission.file;
     let name = file.strip_prefix(&flags.answers).unwrap_or(file).with_extension(lab.run_extension());
+
     // Saving can fail because the submitted name is too long or clashes with a directory.
-    let warn = |error: &anyhow::Error| {
-        on_stderr(format_args!("warning: cannot save the run for {}: {error:#}", file.display()));
-    };
-    folder.save_graded_run(&name, failure).inspect_err(warn).ok().map(|run| run.display().to_string())
+    match folder.save_graded_run(&name, failure) {
+        Ok(run_path) => Some(run_path.display().to_string()),
+        Err(error) => {
+            on_stderr(format_args!("warning: cannot save the run for {}: {error:#}", file.display()));
+            None
+        }
+    }
 }
 
 /// Whether an answer was copied from the reference solution. Short correct answers often have identical code, so a
 /// short one counts only if it also contains the title of the solution's explanation.
 fn is_copied(lab: &Lab, answer: &str) -> bool {
-    let code_lines = |text: &str| -> Vec<String> {
+    let normalised_code_lines = |text: &str| -> Vec<String> {
         let lines = text.lines().map(|line| line.split_whitespace().collect::<String>());
         lines.filter(|line| !line.is_empty() && !line.starts_with("//")).collect()
     };
 
     // The solution of lab 13 is only an adapter for `paxos-small`, so using that crate counts as copying.
-    if lab.is_project
-        && code_lines(answer).iter().any(|line| line.contains("paxos_small") || line.contains("solution.rs"))
-    {
+    let refers_to_solution = |line: &String| line.contains("paxos_small") || line.contains("solution.rs");
+    if lab.is_project && normalised_code_lines(answer).iter().any(refers_to_solution) {
         return true;
     }
 
-    let solution = code_lines(lab.solution);
-    let starter = code_lines(lab.starter);
-    let is_long = solution.iter().filter(|line| !starter.contains(line)).count() >= MIN_DISTINCTIVE_LINES;
+    let solution_lines = normalised_code_lines(lab.solution);
+    let starter_lines = normalised_code_lines(lab.starter);
+    let added_line_count = solution_lines.iter().filter(|line| !starter_lines.contains(line)).count();
+    let is_long = added_line_count >= MIN_DISTINCTIVE_LINES;
+
     // A submission may contain a solution printed by an earlier version, so the titles must not change.
     let title = lab.solution.lines().next().unwrap_or_default();
-    code_lines(answer) == solution && (is_long || answer.contains(title))
+    normalised_code_lines(answer) == solution_lines && (is_long || answer.contains(title))
 }
 
 /// Two students are unlikely to add this many identical lines to the starter code by chance.
@@ -289,14 +299,15 @@ mod tests {
 
     #[test]
     fn a_short_answer_counts_as_copied_only_with_the_explanation() {
-        let labs = course::all_labs();
-        let uncommented_solution = |index: usize| {
-            labs[index].solution.lines().filter(|line| !line.starts_with("//")).collect::<Vec<_>>().join("\n\n")
-        };
-        let copied = |index: usize, answer: &str| is_copied(&labs[index], answer);
+        let short_lab = &course::all_labs()[0];
+        let long_lab = &course::all_labs()[5];
+        let uncommented_solution =
+            |lab: &Lab| lab.solution.lines().filter(|line| !line.starts_with("//")).collect::<Vec<_>>().join("\n\n");
 
-        assert!(copied(0, labs[0].solution) && copied(5, &uncommented_solution(5)));
-        assert!(!copied(0, &uncommented_solution(0)) && !copied(0, labs[0].starter));
+        assert!(is_copied(short_lab, short_lab.solution));
+        assert!(is_copied(long_lab, &uncommented_solution(long_lab)));
+        assert!(!is_copied(short_lab, &uncommented_solution(short_lab)));
+        assert!(!is_copied(short_lab, short_lab.starter));
     }
 
     #[test]

@@ -71,7 +71,7 @@ use paxos_quick::{
 use self::{
     course::Lab,
     folder::{LabFolder, LabState, with_program_name},
-    verdict::{Verdict, grade_answer},
+    verdict::{Failure, Verdict, grade_answer},
 };
 
 /// Runs `paxos lab`. Its `--help` explains the exit codes.
@@ -124,6 +124,7 @@ fn lab_command() -> String {
     format!("{} lab{}", called(), DIR_OPTION.get().map_or("", String::as_str))
 }
 
+const WATCH_POLL_INTERVAL: Duration = Duration::from_millis(200);
 const NOT_COMPILED_MESSAGE: &str = "Your code does not compile. See the compiler's errors above.";
 
 /// The `--dir` option and its argument, for repeating in suggested commands. Unset if the student didn't pass it.
@@ -133,12 +134,13 @@ static DIR_OPTION: OnceLock<String> = OnceLock::new();
 /// lab if there are no answers yet.
 fn select_lab(name: &LabName, folder: &LabFolder) -> anyhow::Result<&'static Lab> {
     let labs = course::all_labs();
-    let Some(name) = &name.lab else {
-        let newest =
-            labs.iter().filter_map(|lab| Some((folder.answer_modified_at(lab)?, lab))).max_by_key(|(time, _)| *time);
-        return Ok(newest.map_or(&labs[0], |(_, lab)| lab));
-    };
-    find_lab(name)
+    if let Some(name) = &name.lab {
+        return find_lab(name);
+    }
+
+    let saved_answers = labs.iter().filter_map(|lab| Some((folder.answer_modified_at(lab)?, lab)));
+    let latest_answer = saved_answers.max_by_key(|(modified_at, _)| *modified_at);
+    Ok(latest_answer.map_or(&labs[0], |(_, lab)| lab))
 }
 
 /// Looks up a lab by its name or number.
@@ -231,7 +233,8 @@ fn check_answer(folder: &LabFolder, lab: &Lab, seed: u64) -> anyhow::Result<(boo
     loop {
         let answer = folder.read_answer(lab)?;
         folder.update_generated_files()?;
-        let verdict = grade_answer(&folder.write_program(lab, &answer, &Arc::default())?.with_seed(seed))?;
+        let program = folder.write_program(lab, &answer, &Arc::default())?.with_seed(seed);
+        let verdict = grade_answer(&program)?;
         if folder.read_answer(lab)? == answer {
             return Ok((report_verdict(folder, lab, &answer, verdict)?, answer));
         }
@@ -242,44 +245,52 @@ fn check_answer(folder: &LabFolder, lab: &Lab, seed: u64) -> anyhow::Result<(boo
 
 /// Prints the verdict on `answer` and records it in the student's folder. Returns whether the answer passed.
 fn report_verdict(folder: &LabFolder, lab: &Lab, answer: &[u8], verdict: Verdict) -> anyhow::Result<bool> {
-    if !matches!(verdict, Verdict::Passed { .. }) {
-        folder.record_failure(lab, answer)?;
-    }
-
-    let failure = match verdict {
-        Verdict::Failed(failure) if lab.is_project => return project::report_failure(folder, &failure).map(|()| false),
-        Verdict::Failed(failure) => failure,
-        Verdict::NotCompiled(_) => {
-            say(NOT_COMPILED_MESSAGE);
-            say("note: the grader reads only this file and relies on the starter code's public names and types");
-            return Ok(false);
-        }
-        Verdict::Passed { .. } if lab.is_project => {
-            folder.record_pass(lab, answer)?;
-            project::report_success();
-            return Ok(true);
-        }
+    match verdict {
         Verdict::Passed { states } => {
             folder.record_pass(lab, answer)?;
-            let state_count = grouped(states);
-            let command = lab_command();
-            let name = lab.name;
-            let search_summary =
-                format!(" The grader explored {state_count} states and found no run that breaks your rule.");
-            say(format_args!("Passed.{}", if states > 0 { search_summary.as_str() } else { "" }));
-
-            let is_log_complete = lab.is_log && course::log_labs().all(|lab| folder.state(lab) == LabState::Passed);
-            let (subcommand, description) =
-                if is_log_complete { ("cluster", "runs your whole log") } else { ("next", "starts the next lab") };
-            say(format_args!(
-                "`{command} solution {name}` explains a solution, and `{command} {subcommand}` {description}."
-            ));
-            return Ok(true);
+            if lab.is_project {
+                project::report_success();
+            } else {
+                report_success(folder, lab, states);
+            }
+            Ok(true)
         }
-    };
+        Verdict::Failed(failure) => {
+            folder.record_failure(lab, answer)?;
+            if lab.is_project {
+                project::report_failure(folder, &failure)?;
+            } else {
+                report_failure(folder, lab, &failure)?;
+            }
+            Ok(false)
+        }
+        Verdict::NotCompiled(_) => {
+            folder.record_failure(lab, answer)?;
+            say(NOT_COMPILED_MESSAGE);
+            say("note: the grader reads only this file and relies on the starter code's public names and types");
+            Ok(false)
+        }
+    }
+}
 
+/// Prints that one of labs 1 to 12 has passed, and suggests the next command.
+fn report_success(folder: &LabFolder, lab: &Lab, explored_states: usize) {
+    let state_count = grouped(explored_states);
+    let search_summary = format!(" The grader explored {state_count} states and found no run that breaks your rule.");
+    say(format_args!("Passed.{}", if explored_states > 0 { search_summary.as_str() } else { "" }));
+
+    let command = lab_command();
+    let name = lab.name;
+    let is_log_complete = lab.is_log && course::log_labs().all(|lab| folder.state(lab) == LabState::Passed);
+    let (subcommand, description) =
+        if is_log_complete { ("cluster", "runs your whole log") } else { ("next", "starts the next lab") };
+    say(format_args!("`{command} solution {name}` explains a solution, and `{command} {subcommand}` {description}."));
+}
+
+/// Prints the mistake in one of labs 1 to 12, saves the run that shows it, and lists where to find help.
+fn report_failure(folder: &LabFolder, lab: &Lab, failure: &Failure) -> anyhow::Result<()> {
     say(format!("{}.{}", capitalise(&failure.mistake), failure.details).trim_end());
-    if let Some([script, drawing]) = folder.save_failing_run(lab, &failure)? {
+    if let Some([script, drawing]) = folder.save_failing_run(lab, failure)? {
         say(format_args!("\nDrawing:       {}", drawing.display()));
         if !failure.student_script.is_empty() {
             say(format_args!("Step by step:  {} play {}", lab_command(), lab.name));
@@ -294,15 +305,15 @@ fn report_verdict(folder: &LabFolder, lab: &Lab, answer: &[u8], verdict: Verdict
 
     // Repeat the mistake, because a long run scrolls the first line off the screen.
     say(format_args!("\n{}.", capitalise(&failure.mistake)));
-    Ok(false)
+    Ok(())
 }
 
 /// Capitalises the first letter of `text`, unless it starts with a node name such as `n1`.
 fn capitalise(text: &str) -> String {
     let starts_with_node = text.chars().nth(1).is_some_and(|second| second.is_ascii_digit());
-    let mut letters = text.chars();
-    match letters.next() {
-        Some(first) if !starts_with_node => first.to_uppercase().chain(letters).collect(),
+    let mut characters = text.chars();
+    match characters.next() {
+        Some(first) if !starts_with_node => first.to_uppercase().chain(characters).collect(),
         _ => text.to_owned(),
     }
 }
@@ -328,7 +339,7 @@ fn watch_answer(folder: &LabFolder, lab: &Lab) -> anyhow::Result<()> {
         say(format_args!("\nWaiting for you to save {}. Press Ctrl-C to stop.\n", folder.display_answer_path(lab)));
         // Some editors save by replacing the file, so it may be missing for a moment.
         while folder.read_answer(lab).map_or(true, |answer| answer == checked_answer) {
-            thread::sleep(Duration::from_millis(200));
+            thread::sleep(WATCH_POLL_INTERVAL);
         }
     }
 }

@@ -17,7 +17,8 @@ use anyhow::{Context as _, bail};
 /// Returns the last [`MAX_SHOWN_LINES`] lines of `text`.
 pub(super) fn last_lines(text: &str) -> String {
     let lines: Vec<&str> = text.lines().collect();
-    lines[lines.len().saturating_sub(MAX_SHOWN_LINES)..].iter().map(|line| format!("{line}\n")).collect()
+    let first_shown = lines.len().saturating_sub(MAX_SHOWN_LINES);
+    lines[first_shown..].iter().map(|line| format!("{line}\n")).collect()
 }
 
 /// Waits for a child process to exit, or kills it and returns `None` after `timeout`. In either case, also kills the
@@ -30,7 +31,7 @@ pub(super) fn wait_or_kill(
     let deadline = Instant::now() + timeout;
     let mut status = None;
     while status.is_none() && Instant::now() < deadline && !stop.load(Ordering::Relaxed) {
-        thread::sleep(Duration::from_millis(10));
+        thread::sleep(EXIT_POLL_INTERVAL);
         status = child.try_wait().context("cannot wait for a child process")?;
     }
 
@@ -75,6 +76,7 @@ impl Termination {
         let is_limit_below = |resource, needed| getrlimit(resource).is_ok_and(|(_, hard_limit)| hard_limit < needed);
         let has_lower_limits = is_limit_below(Resource::RLIMIT_AS, MAX_MEMORY_BYTES)
             || is_limit_below(Resource::RLIMIT_CPU, MAX_CPU_TIME.as_secs());
+
         match status.signal().map(Signal::try_from) {
             None => Self::Exited,
             Some(_) if has_lower_limits => Self::KilledExternally,
@@ -100,6 +102,7 @@ pub(super) fn limited_command(program: &Path, cpu_time: Option<Duration>) -> Com
         return Command::new(program);
     }
 
+    // Disable core dumps, and set soft limits on the address space (in KiB) and the CPU time.
     let mut script = format!("ulimit -c 0; ulimit -S -v {} 2>/dev/null; ", MAX_MEMORY_BYTES / 1024);
     if let Some(time) = cpu_time {
         script += &format!("ulimit -S -t {} 2>/dev/null; ", time.as_secs());
@@ -147,7 +150,7 @@ impl OutputCapture {
             if self.thread.is_finished() {
                 break;
             }
-            thread::sleep(Duration::from_millis(5));
+            thread::sleep(OUTPUT_POLL_INTERVAL);
         }
         String::from_utf8_lossy(&self.tail.lock().unwrap_or_else(PoisonError::into_inner)).into_owned()
     }
@@ -160,7 +163,7 @@ pub(super) fn capture_output(output: Option<impl Read + Send + 'static>) -> Outp
 
     let thread = thread::spawn(move || {
         let Some(mut output) = output else { return };
-        let mut chunk = vec![0; 1 << 16];
+        let mut chunk = vec![0; READ_BUFFER_BYTES];
         while let Ok(length @ 1..) = output.read(&mut chunk) {
             let mut tail = shared_tail.lock().unwrap_or_else(PoisonError::into_inner);
             tail.extend_from_slice(&chunk[..length]);
@@ -183,6 +186,9 @@ const MAX_OUTPUT_POLLS: u32 = 400;
 const MAX_SHOWN_LINES: usize = 20;
 /// How much output is retained when the buffer is trimmed, which happens when it exceeds twice this size.
 const RETAINED_OUTPUT_BYTES: usize = 4 << 20;
+const READ_BUFFER_BYTES: usize = 64 << 10;
+const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(10);
+const OUTPUT_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 #[cfg(test)]
 mod tests {
@@ -198,9 +204,8 @@ mod tests {
                 .args(["-c", script])
                 .spawn()
                 .expect("a shell");
-            Termination::from_status(
-                wait_or_kill(&mut child, timeout, &AtomicBool::new(false)).expect("the shell ends"),
-            )
+            let status = wait_or_kill(&mut child, timeout, &AtomicBool::new(false)).expect("the shell ends");
+            Termination::from_status(status)
         };
 
         let long_timeout = Duration::from_secs(600);

@@ -36,27 +36,13 @@ use super::{
 /// Serves the page until Ctrl-C, starting with a run that breaks the answer if there is one. Returns a verdict only if
 /// the answer doesn't compile.
 pub(super) fn play(folder: &LabFolder, lab: &Lab, options: &PageOptions) -> anyhow::Result<Option<Verdict>> {
-    if lab.name == "catch" {
-        let message = format!(
-            "cannot play the lab `catch`, because it consists of tests rather than a rule\n\
-             help: use `{} play` to step through a run",
-            called()
-        );
-        return Err(invalid(message).into());
-    }
-    if lab.is_project {
-        let message = format!(
-            "cannot play the lab `project`, because the page can't display your own message types\n\
-             help: use `{} replay` to replay your last failing run",
-            super::lab_command()
-        );
-        return Err(invalid(message).into());
-    }
+    check_playable(lab)?;
 
     let stop = stop_on_interrupt()?;
     let lock = folder.lock()?;
     folder.update_generated_files()?;
-    let program = Program { kind: ProgramKind::Search, ..folder.write_program(lab, &folder.read_answer(lab)?, &stop)? };
+    let grader = folder.write_program(lab, &folder.read_answer(lab)?, &stop)?;
+    let program = Program { kind: ProgramKind::Search, ..grader };
 
     let script = match build_and_run(&program)? {
         Verdict::Failed(failure) if failure.student_script.is_empty() => {
@@ -91,20 +77,42 @@ pub(super) fn play(folder: &LabFolder, lab: &Lab, options: &PageOptions) -> anyh
     };
 
     // Run a copy, because the next check overwrites the executable that cargo built.
-    let copy = folder.path.join(PAGE_DIR).join(lab.name).with_extension(EXE_EXTENSION);
-    _ = fs::remove_file(&copy); // another open page may still be running the old copy
-    let result = fs::create_dir_all(folder.path.join(PAGE_DIR)).and_then(|()| fs::copy(&executable, &copy));
-    result.with_context(|| format!("cannot write {}", copy.display()))?;
+    let executable_copy = folder.path.join(PAGE_DIR).join(lab.name).with_extension(EXE_EXTENSION);
+    _ = fs::remove_file(&executable_copy); // another open page may still be running the old copy
+    let result = fs::create_dir_all(folder.path.join(PAGE_DIR)).and_then(|()| fs::copy(&executable, &executable_copy));
+    result.with_context(|| format!("cannot write {}", executable_copy.display()))?;
     drop(lock); // lets the student check a new answer while the page is open
 
     let backend = PageBackend {
-        executable: copy,
+        executable: executable_copy,
         script,
         answer_path: folder.display_answer_path(lab),
         process: Mutex::default(),
     };
-    serve(options, &stop, move |request, is_wanted| backend.forward(request, is_wanted))?;
+    serve(options, &stop, move |request, should_keep_waiting| backend.forward(request, should_keep_waiting))?;
     Ok(None)
+}
+
+/// Fails if the page can't show this lab.
+fn check_playable(lab: &Lab) -> anyhow::Result<()> {
+    if lab.name == "catch" {
+        let message = format!(
+            "cannot play the lab `catch`, because it consists of tests rather than a rule\n\
+             help: use `{} play` to step through a run",
+            called()
+        );
+        return Err(invalid(message).into());
+    }
+
+    if lab.is_project {
+        let message = format!(
+            "cannot play the lab `project`, because the page can't display your own message types\n\
+             help: use `{} replay` to replay your last failing run",
+            super::lab_command()
+        );
+        return Err(invalid(message).into());
+    }
+    Ok(())
 }
 
 /// Forwards the page's requests to the student's program.
@@ -119,24 +127,26 @@ struct PageBackend {
 
 impl PageBackend {
     /// Sends a request to the student's program, starting it if necessary, and returns the response. Kills the program
-    /// if it doesn't respond in time or `is_wanted` returns false.
-    fn forward(&self, request: &str, is_wanted: &dyn Fn() -> bool) -> Result<String, String> {
-        let mut guard = self.process.lock().unwrap_or_else(PoisonError::into_inner);
+    /// if it doesn't respond in time or `should_keep_waiting` returns false.
+    fn forward(&self, request: &str, should_keep_waiting: &dyn Fn() -> bool) -> Result<String, String> {
+        let mut idle_process = self.process.lock().unwrap_or_else(PoisonError::into_inner);
         let start = || StudentProcess::start(self).map_err(|error| format!("cannot start your program: {error}"));
-        let mut process = guard.take().map_or_else(start, Ok)?;
+
+        // The process is put back only after it responds. On any other path, dropping it kills it.
+        let mut process = idle_process.take().map_or_else(start, Ok)?;
 
         // If the write fails, the loop below reports the missing response.
         _ = writeln!(process.stdin, "{}", request.replace('\n', " "));
         let deadline = Instant::now() + RESPONSE_TIMEOUT;
         let problem = loop {
-            match process.responses.recv_timeout(Duration::from_millis(100)) {
+            match process.responses.recv_timeout(RESPONSE_POLL_INTERVAL) {
                 Ok(response) => {
-                    *guard = Some(process);
+                    *idle_process = Some(process);
                     // The first character is `+` for success or `-` for an error.
                     let (status, text) = response.split_at_checked(1).unwrap_or_default();
                     return if status == "+" { Ok(text.to_owned()) } else { Err(capitalise(text)) };
                 }
-                Err(RecvTimeoutError::Timeout) if Instant::now() < deadline && is_wanted() => {}
+                Err(RecvTimeoutError::Timeout) if Instant::now() < deadline && should_keep_waiting() => {}
                 Err(RecvTimeoutError::Timeout) => break "did not return in time",
                 Err(RecvTimeoutError::Disconnected) => break "made the program exit",
             }
@@ -161,15 +171,19 @@ impl StudentProcess {
         let (mut stdin, stdout) = child.stdin.take().zip(child.stdout.take()).expect("both are pipes");
 
         let secret = random_secret();
-        // The script must fit on one line.
+        // The script must fit on one line, so ASCII unit separators replace its line breaks.
         write!(stdin, "{secret}\n{}\n", script.replace('\n', "\u{1f}"))?;
 
         // Responses start with the secret, which distinguishes them from anything that the student's code prints.
         let (sender, responses) = channel();
         thread::spawn(move || {
-            let lines = BufReader::new(stdout).split(b'\n').map_while(Result::ok);
-            let lines = lines.map(|line| String::from_utf8_lossy(&line).into_owned());
-            lines.filter_map(|line| Some(line.strip_prefix(&secret)?.to_owned())).try_for_each(|line| sender.send(line))
+            for bytes in BufReader::new(stdout).split(b'\n').map_while(Result::ok) {
+                if let Some(response) = String::from_utf8_lossy(&bytes).strip_prefix(&secret)
+                    && sender.send(response.to_owned()).is_err()
+                {
+                    break;
+                }
+            }
         });
         Ok(Self { child, stdin, responses })
     }
@@ -185,3 +199,4 @@ impl Drop for StudentProcess {
 
 /// How long the student's program may take to respond to a request.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
+const RESPONSE_POLL_INTERVAL: Duration = Duration::from_millis(100);

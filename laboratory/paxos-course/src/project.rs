@@ -35,17 +35,20 @@ pub(super) const STAGES: [&str; 5] = ["agree", "fail over", "bad network", "rest
 pub(super) fn report_failure(folder: &LabFolder, failure: &Failure) -> anyhow::Result<()> {
     let lab = course::project_lab();
     let command = lab_command();
-    let first_failed = failure.stage_mistakes.iter().position(|mistake| !mistake.is_empty()).unwrap_or(0);
-    let format_stage = |(position, name): (usize, &&str)| match failure.stage_mistakes.get(position).map(String::as_str)
-    {
-        Some("") => format!("{} {name}: passed", position + 1),
-        Some(NEEDS_STAGE_2_MESSAGE) => format!("{} {name}: needs stage 2", position + 1),
-        Some(NEEDS_STAGE_3_MESSAGE) => format!("{} {name}: needs stage 3", position + 1),
-        None => format!("{} {name}: not graded", position + 1),
-        Some(_) => format!("{} {name}: FAILED", position + 1),
+
+    let format_stage = |(index, name): (usize, &&str)| {
+        let status = match failure.stage_mistakes.get(index).map(String::as_str) {
+            Some("") => "passed",
+            Some(NEEDS_STAGE_2_MESSAGE) => "needs stage 2",
+            Some(NEEDS_STAGE_3_MESSAGE) => "needs stage 3",
+            Some(_) => "FAILED",
+            None => "not graded",
+        };
+        format!("{} {name}: {status}", index + 1)
     };
     say(STAGES.iter().enumerate().map(format_stage).collect::<Vec<_>>().join("   "));
 
+    let first_failed = failure.stage_mistakes.iter().position(|mistake| !mistake.is_empty()).unwrap_or(0);
     say(format!("\nStage {}: {}.{}", first_failed + 1, capitalise(&failure.mistake), failure.details).trim_end());
     say("");
 
@@ -65,12 +68,12 @@ pub(super) fn report_success() {
     say(format_args!("`{} compare` compares it with Multi-Paxos and Raft.", lab_command()));
 }
 
-/// Adds the `points` and `stages` fields to a grade. `mistakes` has an entry for each of the first stages, and
-/// `default_mistake` applies to the remaining ones. A stage earns a point if its mistake is empty.
+/// Adds the `points` and `stages` fields to a grade. A stage earns a point if its entry in `mistakes` is empty. Stages
+/// beyond the end of `mistakes` use `default_mistake`.
 pub(super) fn add_points(grade: &mut Value, mistakes: &[String], default_mistake: &str) {
     let score_stage = |(position, name): (usize, &&str)| {
-        let mistake =
-            Some(mistakes.get(position).map_or(default_mistake, String::as_str)).filter(|text| !text.is_empty());
+        let description = mistakes.get(position).map_or(default_mistake, String::as_str);
+        let mistake = if description.is_empty() { None } else { Some(description) };
         json!({ "stage": position + 1, "name": name, "points": u8::from(mistake.is_none()), "mistake": mistake })
     };
 
@@ -100,8 +103,8 @@ pub(super) fn replay(flags: &Replay, folder: &LabFolder) -> anyhow::Result<ExitC
 
     let lock = folder.lock()?;
     folder.update_generated_files()?;
-    let program =
-        Program { kind: ProgramKind::Replay, ..folder.write_program(lab, &folder.read_answer(lab)?, &Arc::default())? };
+    let grader = folder.write_program(lab, &folder.read_answer(lab)?, &Arc::default())?;
+    let program = Program { kind: ProgramKind::Replay, ..grader };
     let Some(executable) = build_and_copy(&program, &folder.path.join("target/replay"))? else {
         return Ok(ExitCode::FAILURE);
     };
@@ -130,26 +133,21 @@ pub(super) fn compare(flags: &Compare, folder: &LabFolder) -> anyhow::Result<Exi
     let lock = folder.lock()?;
     folder.update_generated_files()?;
     let package = folder.path.join("judge/comparison");
+    write_comparison_manifest(&package, &root)?;
 
-    let crates = [
-        ("laboratory", "paxos-bench", "default-features = false"),
-        ("laboratory", "paxos-project", "features = []"),
-        ("crates", "paxos-codec", "features = []"),
-        ("crates", "paxos-small", "features = [\"serde\"]"),
-    ];
-    let mut manifest = include_str!("project/manifest.toml").to_owned();
-    for (parent, name, options) in crates {
-        manifest += &format!("{name} = {{ path = {}, {options} }}\n", to_toml_string(&root.join(parent).join(name))?);
-    }
-    write_if_changed(&package.join("Cargo.toml"), &manifest)?;
-    write_file(&package.join("Cargo.lock"), course::embedded_file("Cargo.lock"))?;
-
+    // Without its `#[path]` attribute, the example's `project` module refers to the student's answer.
     let main_source: String = main_source.split_inclusive('\n').filter(|line| !line.starts_with("#[path")).collect();
     write_if_changed(&package.join("src/main.rs"), &main_source)?;
     write_if_changed(&package.join("src/project.rs"), &folder.decode_answer(lab, &folder.read_answer(lab)?)?)?;
-    let kind = ProgramKind::Comparison;
-    let stop = Arc::default();
-    let program = Program { package_dir: package, lab_name: None, needs_log: false, kind, is_submission: false, stop };
+
+    let program = Program {
+        package_dir: package,
+        lab_name: None,
+        needs_log: false,
+        kind: ProgramKind::Comparison,
+        is_submission: false,
+        stop: Arc::default(),
+    };
     let Some(executable) = build_and_copy(&program, &folder.path.join("target/compare"))? else {
         return Ok(ExitCode::FAILURE);
     };
@@ -159,6 +157,23 @@ pub(super) fn compare(flags: &Compare, folder: &LabFolder) -> anyhow::Result<Exi
     command.arg("--quick").args(flags.changes.iter().map(|change| format!("--set={change}")));
     command.args(flags.out.iter().flat_map(|out| [Path::new("--out"), out]));
     run_to_completion(command.args(["--", &flags.scenario]))
+}
+
+/// Writes the manifest and lock file of the comparison, which depends on the crates in the workspace at `root`.
+fn write_comparison_manifest(package: &Path, root: &Path) -> anyhow::Result<()> {
+    let dependencies = [
+        ("laboratory", "paxos-bench", "default-features = false"),
+        ("laboratory", "paxos-project", "features = []"),
+        ("crates", "paxos-codec", "features = []"),
+        ("crates", "paxos-small", "features = [\"serde\"]"),
+    ];
+    let mut manifest = include_str!("project/manifest.toml").to_owned();
+    for (parent, name, options) in dependencies {
+        manifest += &format!("{name} = {{ path = {}, {options} }}\n", to_toml_string(&root.join(parent).join(name))?);
+    }
+
+    write_if_changed(&package.join("Cargo.toml"), &manifest)?;
+    write_file(&package.join("Cargo.lock"), course::embedded_file("Cargo.lock"))
 }
 
 /// Returns lab 13, or an error if the student hasn't started it.

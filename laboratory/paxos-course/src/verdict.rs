@@ -178,11 +178,8 @@ pub(super) fn build_and_run(program: &Program) -> anyhow::Result<Verdict> {
     // Each stage runs in its own process, so that whatever a node prints or corrupts in one stage can't affect the
     // verdict of another.
     grade_stages(|stage, should_shrink| {
-        run_grader(
-            program,
-            &executable,
-            &[&seed.to_string(), &stage.to_string(), if should_shrink { "short" } else { "whole" }],
-        )
+        let run_length = if should_shrink { "short" } else { "whole" };
+        run_grader(program, &executable, &[&seed.to_string(), &stage.to_string(), run_length])
     })
 }
 
@@ -193,17 +190,22 @@ fn grade_stages(mut grade_stage: impl FnMut(usize, bool) -> anyhow::Result<Verdi
     let mut stage_mistakes = Vec::<String>::new();
 
     for stage in 1..=5 {
+        let has_failed = |stage_number: usize| !stage_mistakes[stage_number - 1].is_empty();
         let verdict = match stage {
             // Any run of stage 3 could also occur in stage 4, so passing stage 4 would only mean that the failing run
             // wasn't sampled.
-            4 if !stage_mistakes[2].is_empty() => Verdict::failed_with(NEEDS_STAGE_3_MESSAGE),
+            4 if has_failed(3) => Verdict::failed_with(NEEDS_STAGE_3_MESSAGE),
             // Efficiency is easy to achieve without ballots, so it counts only if failover works.
-            5 if !stage_mistakes[1].is_empty() => Verdict::failed_with(NEEDS_STAGE_2_MESSAGE),
+            5 if has_failed(2) => Verdict::failed_with(NEEDS_STAGE_2_MESSAGE),
             _ => grade_stage(stage, first_failure.is_none())?,
         };
-        let failure = if let Verdict::Failed(failure) = verdict { Some(failure) } else { None };
-        stage_mistakes.push(failure.as_ref().map(|failure| failure.mistake.clone()).unwrap_or_default());
-        first_failure = first_failure.or(failure);
+
+        if let Verdict::Failed(failure) = verdict {
+            stage_mistakes.push(failure.mistake.clone());
+            first_failure.get_or_insert(failure);
+        } else {
+            stage_mistakes.push(String::new());
+        }
     }
 
     let Some(failure) = first_failure else { return Ok(Verdict::Passed { states: 0 }) };
@@ -214,6 +216,7 @@ fn grade_stages(mut grade_stage: impl FnMut(usize, bool) -> anyhow::Result<Verdi
 fn run_grader(program: &Program, executable: &Path, arguments: &[&str]) -> anyhow::Result<Verdict> {
     let mut command = limited_command(executable, Some(MAX_CPU_TIME));
     command.arg("--report").args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+
     // Remove the variables that could change the stack size or what a panic prints.
     let variables = env::vars_os().filter_map(|(name, _)| name.into_string().ok());
     for name in variables.filter(|name| name.starts_with("RUST_")) {
@@ -227,6 +230,7 @@ fn run_grader(program: &Program, executable: &Path, arguments: &[&str]) -> anyho
     let secret = random_secret();
     // This fails if the program has already exited, which is handled below as a missing verdict.
     _ = writeln!(child.stdin.take().expect("it is a pipe"), "{secret}");
+
     let stdout = capture_output(child.stdout.take());
     let stderr = capture_output(child.stderr.take());
     let status = wait_or_kill(&mut child, RUN_TIMEOUT, &program.stop)?;
@@ -235,7 +239,8 @@ fn run_grader(program: &Program, executable: &Path, arguments: &[&str]) -> anyho
     let student_output = stdout.split(&secret).next().unwrap_or_default();
     let output_tail = [student_output, &stderr].map(last_lines).concat();
     // Skip this in lab 13, where the last lines would come from a different run than the one in the verdict.
-    if !program.is_submission && !output_tail.is_empty() && arguments.is_empty() {
+    let is_project_stage = !arguments.is_empty();
+    if !program.is_submission && !output_tail.is_empty() && !is_project_stage {
         on_stderr(format_args!("The last lines that your code printed:\n{output_tail}"));
     }
 
@@ -354,7 +359,7 @@ mod tests {
 
     #[test]
     fn stages_are_scored_independently_except_for_prerequisites() {
-        let points = |failing_stage: usize| {
+        let points_if_failing = |failing_stage: usize| {
             let grade_stage = |stage, should_shrink| {
                 assert_eq!(should_shrink, stage <= failing_stage);
                 Ok(if stage == failing_stage {
@@ -367,20 +372,23 @@ mod tests {
             failure.stage_mistakes.iter().map(|mistake| u8::from(mistake.is_empty())).collect::<Vec<_>>()
         };
 
-        assert_eq!([1, 2, 3, 4].map(points), [[0, 1, 1, 1, 1], [1, 0, 1, 1, 0], [1, 1, 0, 0, 1], [1, 1, 1, 0, 1]]);
+        assert_eq!(
+            [1, 2, 3, 4].map(points_if_failing),
+            [[0, 1, 1, 1, 1], [1, 0, 1, 1, 0], [1, 1, 0, 0, 1], [1, 1, 1, 0, 1]]
+        );
     }
 
     #[test]
     fn machine_limits_are_not_blamed_on_the_answer() {
-        let is_mistake = |termination, kind| verdict_from_termination(termination, "", kind).is_ok();
+        let blames_answer = |termination, kind| verdict_from_termination(termination, "", kind).is_ok();
         let terminations =
             [Termination::TimedOut, Termination::KilledExternally, Termination::CpuLimitExceeded, Termination::Exited];
         assert_eq!(
-            terminations.map(|termination| is_mistake(termination, ProgramKind::Search)),
+            terminations.map(|termination| blames_answer(termination, ProgramKind::Search)),
             [false, false, true, true]
         );
         assert_eq!(
-            terminations.map(|termination| is_mistake(termination, ProgramKind::Stages { seed: 0 })),
+            terminations.map(|termination| blames_answer(termination, ProgramKind::Stages { seed: 0 })),
             [false, false, false, true]
         );
     }

@@ -33,8 +33,9 @@ pub fn game(
         Output::Read { read, text } => Some(Reply::Read { read, value: text }),
         _ => None,
     };
-    let executing = ExecutionHooks { text: |node: &Node| node.text().to_owned(), reply: to_reply };
-    let game = Game::new(header, kind, world, Node::leads, None, Some(executing));
+    let execution_hooks = ExecutionHooks { text: |node: &Node| node.text().to_owned(), reply: to_reply };
+
+    let game = Game::new(header, kind, world, Node::leads, None, Some(execution_hooks));
 
     Ok(match cluster.change() {
         Some(change) => game.with_button("Change voters", "propose the new voters", format!("propose {change}")),

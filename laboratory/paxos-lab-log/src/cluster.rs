@@ -40,9 +40,8 @@ impl Cluster {
         if header.quorums.rule() != Rule::Majority {
             return Err("`protocol lab` only supports majority quorums. Remove the `quorums` line".to_owned());
         }
-        if let Some(name) =
-            header.options.keys().find(|name| !["members", "acceptors", "window"].contains(&name.as_str()))
-        {
+        let is_supported = |name: &str| ["members", "acceptors", "window"].contains(&name);
+        if let Some(name) = header.options.keys().find(|name| !is_supported(name)) {
             return Err(format!(
                 "unknown option `{name}`: `protocol lab` only supports `members`, `acceptors` and `window`"
             ));
@@ -50,24 +49,27 @@ impl Cluster {
 
         let nodes = header.quorums.members();
         let option = |name: &str| header.options.get(name).copied();
-        let members = option("members").or(option("acceptors"));
+        let voter_count = option("members").or(option("acceptors"));
         let window = option("window");
         let node_count = nodes.len() as u64;
-        if members.is_some_and(|members| !(1..=node_count).contains(&members)) {
+
+        if voter_count.is_some_and(|count| !(1..=node_count).contains(&count)) {
             return Err(format!("invalid number of initial voters: expected 1 to {node_count}"));
         }
         if window == Some(0) {
             return Err("invalid value for option `window`: expected at least 1".to_owned());
         }
 
-        let first = nodes.iter().take(members.unwrap_or(node_count) as usize).collect();
-        Ok(Self { nodes, first, alpha: window.or(members.map(|_| 1)) })
+        let initial_voters = nodes.iter().take(voter_count.unwrap_or(node_count) as usize).collect();
+        // Setting the number of voters enables membership changes, with a default α of 1.
+        let alpha = window.or(voter_count.map(|_| 1));
+        Ok(Self { nodes, first: initial_voters, alpha })
     }
 
     /// Returns the only membership change that the checkers can track, or `None` if the voters are fixed.
     #[must_use]
     pub fn change(&self) -> Option<Command> {
-        let voters = self.nodes.iter().skip(self.nodes.len() - self.first.len()).collect();
-        Some(Command::Members { voters, window: self.alpha? })
+        let new_voters = self.nodes.iter().skip(self.nodes.len() - self.first.len()).collect();
+        Some(Command::Members { voters: new_voters, window: self.alpha? })
     }
 }

@@ -24,8 +24,8 @@ pub enum Command {
     Members {
         /// The new voters.
         voters: NodeSet,
-        /// The cluster's α, which the checkers parse from the command's text. It is 0 for a change that they don't
-        /// track.
+        /// The cluster's α, the number of slots before the change takes effect. The invariant checkers parse it from
+        /// the command's text. It is 0 for a `voters` command, which they don't track.
         window: u64,
     },
 }
@@ -69,9 +69,13 @@ impl FromStr for Command {
 
     fn from_str(text: &str) -> Result<Self, &'static str> {
         let parse_numbered = || {
-            let (name, letter) = text.split_once(':')?;
-            let client = name.chars().next().filter(char::is_ascii_uppercase)?;
-            Some(Self::Numbered(Numbered { client, number: name[1..].parse().ok()?, letter: letter.parse().ok()? }))
+            let (command_id, letter) = text.split_once(':')?;
+            let client = command_id.chars().next().filter(char::is_ascii_uppercase)?;
+            Some(Self::Numbered(Numbered {
+                client,
+                number: command_id[1..].parse().ok()?,
+                letter: letter.parse().ok()?,
+            }))
         };
 
         let parse_members = || {
@@ -84,10 +88,12 @@ impl FromStr for Command {
 
         let parse_voters = || {
             let nodes = text.strip_prefix("voters ").filter(|nodes| !nodes.contains(','))?;
-            Some(Self::Members { voters: format!("members 1: {nodes}").parse::<Members>().ok()?.voters(), window: 0 })
+            let configuration: Members = format!("members 1: {nodes}").parse().ok()?;
+            Some(Self::Members { voters: configuration.voters(), window: 0 })
         };
 
-        text.parse().ok().map(Self::Letter).or_else(parse_numbered).or_else(parse_members).or_else(parse_voters).ok_or(
+        let single_letter = text.parse().ok().map(Self::Letter);
+        single_letter.or_else(parse_numbered).or_else(parse_members).or_else(parse_voters).ok_or(
             "expected one letter such as `x`, a numbered command such as `A1:x`, or a membership change such as \
              `members 1: n3 n4 n5, window 2`",
         )

@@ -1,8 +1,8 @@
 //! The replicated log used in labs 7 to 12: a version of `paxos-small` with six replaceable [`Rules`].
 //!
 //! Students replace a rule with their own answer, while the lessons and the book replace it with one of the [`WRONG`]
-//! versions. The replicated state machine is a string, to which each [`Command`] appends a letter. This script runs the
-//! log with one of the wrong versions:
+//! versions. The replicated state machine is a string, to which each [`Command`] appends a letter. In this script, the
+//! `mutant` line selects one of the wrong versions:
 //!
 //! ```text
 //! protocol lab

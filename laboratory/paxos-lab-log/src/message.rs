@@ -36,8 +36,8 @@ pub enum Output {
     Restored { text: String },
     /// The node's log now starts at `slot` (see [`Request::BeginAt`](crate::Request::BeginAt)).
     Begins { slot: Slot },
-    /// The node has rejected a membership change. `possible` is the change that the checkers track, or `None` if the
-    /// voters are fixed.
+    /// The node has rejected a membership change. `possible` is the only change that the invariant checkers can track,
+    /// or `None` if the voters are fixed.
     OtherChange { possible: Option<Command> },
 }
 
@@ -82,7 +82,7 @@ mod tests {
         let text = || "x".to_owned();
         let possible = "members 1: n2, window 1".parse().ok();
 
-        for (output, recorded) in [
+        for (output, recorded_text) in [
             (Output::Answer { command, text: text() }, "answers A1:x with \"x\""),
             (Output::Read { read: 2, text: text() }, "answers read 2 with \"x\""),
             (Output::Restored { text: text() }, "goes on from a snapshot with \"x\""),
@@ -90,7 +90,7 @@ mod tests {
             (Output::OtherChange { possible }, "refuses all changes except `members 1: n2, window 1`"),
             (Output::OtherChange { possible: None }, "refuses the change: it needs `option members`"),
         ] {
-            assert_eq!(output.to_string(), recorded);
+            assert_eq!(output.to_string(), recorded_text);
         }
     }
 }

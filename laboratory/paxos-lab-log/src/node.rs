@@ -33,7 +33,7 @@ pub struct Node {
     cluster: Cluster,
     rules: Function<Arc<Rules>>,
     /// The state that the lab 7 rules keep.
-    acceptor: State,
+    acceptor_state: State,
     /// The highest promised ballot, as recorded on disk.
     promised: Option<Ballot>,
     /// The highest promise that the lab 7 rules don't know about, because it wasn't made for a `Prepare` or an
@@ -42,11 +42,11 @@ pub struct Node {
     /// The latest vote whose ballot was lower than that of an earlier vote in the same slot. `log` keeps the higher
     /// vote.
     late_vote: Option<Vote>,
-    /// The proposer's state, while this node is a candidate or the leader.
-    lead: Option<Lead>,
+    /// Present while this node is a candidate or the leader.
+    proposer: Option<Proposer>,
     log: Log,
     /// The slot after the last delivered one.
-    delivered: Slot,
+    delivered_below: Slot,
     /// The state that the lab 10 rules keep to detect duplicates.
     client_table: State,
     /// The application's state.
@@ -55,23 +55,24 @@ pub struct Node {
 
 /// The proposer's state for one ballot.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Lead {
+struct Proposer {
     ballot: Ballot,
     /// The promises received so far, in order of arrival.
     promises: Vec<Promise>,
     is_elected: bool,
-    /// The takeover values that the leader has yet to propose. Reset to `None` by each new promise, which may change
-    /// them.
+    /// The values that the new leader has yet to propose in the slots that earlier leaders may have used. Reset to
+    /// `None` by each new promise, which may change them.
     takeover_plan: Option<BTreeMap<Slot, Entry>>,
     /// The first slot that was free for new commands after the takeover, or `Slot::END` until the leader knows it.
-    taken_over: Slot,
+    takeover_end: Slot,
     /// The slot for the next proposal.
-    next: Slot,
+    next_slot: Slot,
     /// The proposals that are not chosen yet, each with the nodes that have voted for it.
-    open: BTreeMap<Slot, (Entry, NodeSet)>,
+    in_flight: BTreeMap<Slot, (Entry, NodeSet)>,
     /// The state that the lab 11 rules keep.
     read_state: State,
-    /// The reads that are waiting for confirmations, each with the number of its `Question`.
+    /// The reads that are waiting for confirmations, each with the number of its leadership check
+    /// ([`Message::Question`]).
     pending_reads: BTreeMap<ReadId, u64>,
     next_question: u64,
 }
@@ -83,13 +84,13 @@ impl Node {
         Self {
             id,
             cluster,
-            acceptor: rules.acceptor.clone(),
+            acceptor_state: rules.acceptor.clone(),
             promised: None,
             implicit_promise: None,
             late_vote: None,
-            lead: None,
+            proposer: None,
             log: Log::new(BTreeMap::new(), BTreeMap::new()),
-            delivered: Slot(0),
+            delivered_below: Slot(0),
             client_table: rules.table.clone(),
             text: String::new(),
             rules: Function(Arc::new(rules)),
@@ -99,7 +100,7 @@ impl Node {
     /// The ballot in which this node believes it is the leader, if any.
     #[must_use]
     pub fn leads(&self) -> Option<Ballot> {
-        self.lead.as_ref().filter(|lead| lead.is_elected).map(|lead| lead.ballot)
+        self.proposer.as_ref().filter(|proposer| proposer.is_elected).map(|proposer| proposer.ballot)
     }
 
     /// The application's state: the letters that the executed commands have appended.
@@ -111,7 +112,7 @@ impl Node {
     /// The slot after the last one that this node has executed.
     #[must_use]
     pub const fn delivered(&self) -> Slot {
-        self.delivered
+        self.delivered_below
     }
 
     /// This node's votes and the values that it has learned.
@@ -129,7 +130,7 @@ impl Node {
             LogMessage::Refused { promised } => self.promise_implicitly(promised, out),
             LogMessage::Heartbeat { ballot, chosen_below } => self.on_heartbeat(from, ballot, chosen_below, out),
             LogMessage::Alive { missing } => self.on_alive(from, missing, out),
-            LogMessage::Learn { slot, value } if self.lead.is_none() => self.log.learn(slot, value),
+            LogMessage::Learn { slot, value } if self.proposer.is_none() => self.log.learn(slot, value),
             _ => {}
         }
     }
@@ -173,7 +174,7 @@ impl Process for Node {
                 self.implicit_promise = Some(ballot);
             }
             Record::Accepted(slot, vote) => {
-                (self.rules.0.accept)(&mut self.acceptor, slot, vote.clone());
+                (self.rules.0.accept)(&mut self.acceptor_state, slot, vote.clone());
                 self.store_vote(slot, vote);
             }
             Record::Learned(slot, value) => _ = self.log.chosen.insert(slot, value),

@@ -49,14 +49,14 @@ fn parse_pick(mutant: &str) -> Option<(Rules, &'static str)> {
     })
 }
 
-fn propose_in_slot(slot: Slot, value: Option<Entry>) -> (Rules, &'static str) {
-    let rules = Rules::correct().takeover(move |from, promises| {
-        let mut values = takeover::take_over(from, promises);
+fn propose_in_slot(picked_slot: Slot, value: Option<Entry>) -> (Rules, &'static str) {
+    let rules = Rules::correct().takeover(move |first_slot, promises| {
+        let mut values = takeover::take_over(first_slot, promises);
         // Only n3 is affected, and the lesson's earlier leaders follow the correct rule. In the lesson, a leader's
         // first promise is its own, so that promise identifies the leader.
-        if slot >= from && promises.first().is_some_and(|own_promise| own_promise.node == NodeId(3)) {
-            values.remove(&slot);
-            values.extend(value.clone().map(|value| (slot, value)));
+        if picked_slot >= first_slot && promises.first().is_some_and(|own_promise| own_promise.node == NodeId(3)) {
+            values.remove(&picked_slot);
+            values.extend(value.clone().map(|value| (picked_slot, value)));
         }
         values
     });
@@ -66,10 +66,8 @@ fn propose_in_slot(slot: Slot, value: Option<Entry>) -> (Rules, &'static str) {
 fn count_own_side(picked_slot: Slot) -> (Rules, &'static str) {
     let sides = [NodeSet::first(2), NodeSet::first(5).difference(NodeSet::first(2))];
     let own_side = move |leader, slot| sides.into_iter().find(|side| slot == picked_slot && side.contains(leader));
-    (
-        Rules { voters_override: Some(Arc::new(own_side)), ..Rules::correct() },
-        "in one slot, a leader only needs a majority of its own side",
-    )
+    let rules = Rules { voters_override: Some(Arc::new(own_side)), ..Rules::correct() };
+    (rules, "in one slot, a leader only needs a majority of its own side")
 }
 
 fn use_proposed_voters(picked_slot: Slot) -> (Rules, &'static str) {
@@ -77,8 +75,6 @@ fn use_proposed_voters(picked_slot: Slot) -> (Rules, &'static str) {
         let proposed_voters = log.votes.values().find_map(|vote| new_voters(&vote.value));
         proposed_voters.filter(|_| slot == picked_slot).or_else(|| members::voters(slot, log, alpha))
     };
-    (
-        Rules::correct().members(voters, members::may_propose),
-        "in one slot, a node uses the voters from a change that has only been proposed",
-    )
+    let rules = Rules::correct().members(voters, members::may_propose);
+    (rules, "in one slot, a node uses the voters from a change that has only been proposed")
 }

@@ -42,10 +42,8 @@ impl FromStr for Request {
 
     fn from_str(text: &str) -> Result<Self, String> {
         if let Some(round) = text.strip_prefix("campaign in round ") {
-            return round
-                .parse()
-                .map(Self::CampaignIn)
-                .map_err(|_| format!("invalid round {round:?}: expected a number"));
+            let number = round.parse().map_err(|_| format!("invalid round {round:?}: expected a number"))?;
+            return Ok(Self::CampaignIn(number));
         }
 
         if let Some(slot) = text.strip_prefix("begin at ") {

@@ -26,24 +26,30 @@ use crate::{
 #[non_exhaustive]
 #[expect(missing_docs, clippy::type_complexity, reason = "the starter of each lab explains its functions")]
 pub struct Rules {
+    // Lab 7: the acceptor.
     pub acceptor: State,
     pub prepare: Arc<dyn Fn(&mut State, Ballot, Slot) -> Option<Vec<(Slot, Vote)>> + Send + Sync>,
     pub accept: Arc<dyn Fn(&mut State, Slot, Vote) -> bool + Send + Sync>,
 
+    // Lab 8: the leader's takeover.
     pub take_over: Arc<dyn Fn(Slot, &[Promise]) -> BTreeMap<Slot, Entry> + Send + Sync>,
 
+    // Lab 9: the learner. A mark is a heartbeat's report that all slots below a given one are chosen.
     pub on_mark: Arc<dyn Fn(&mut Log, Ballot, Slot) -> Vec<Slot> + Send + Sync>,
     pub next_command: Arc<dyn Fn(&mut Log) -> Option<(Slot, Command)> + Send + Sync>,
 
+    // Lab 10: deduplication. The `bool` says whether this node is the leader.
     pub table: State,
     pub apply: Arc<dyn Fn(&mut State, bool, Numbered, &mut String) -> Option<String> + Send + Sync>,
     /// Replaces the client table and the text with a snapshot of them.
     pub restore: Arc<dyn Fn(&mut State, &mut String) + Send + Sync>,
 
+    // Lab 11: reads.
     pub reads: State,
     pub on_read: Arc<dyn Fn(&mut State, &Leader, ReadId) -> Step + Send + Sync>,
     pub on_confirm: Arc<dyn Fn(&mut State, &Leader, NodeId, u64) -> Vec<ReadId> + Send + Sync>,
 
+    // Lab 12: membership changes.
     pub voters: Arc<dyn Fn(Slot, &members::Log<'_>, u64) -> Option<NodeSet> + Send + Sync>,
     pub may_propose: Arc<dyn Fn(NodeSet, NodeSet) -> bool + Send + Sync>,
 
@@ -93,7 +99,9 @@ impl Rules {
     ) -> Self {
         Self {
             acceptor: State::new(acceptor),
-            prepare: Arc::new(move |state, ballot, from| prepare(state.record_call((ballot, from)), ballot, from)),
+            prepare: Arc::new(move |state, ballot, first_slot| {
+                prepare(state.record_call((ballot, first_slot)), ballot, first_slot)
+            }),
             accept: Arc::new(move |state, slot, vote| accept(state.record_call((slot, &vote)), slot, vote)),
             ..self
         }

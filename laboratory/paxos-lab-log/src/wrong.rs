@@ -33,8 +33,8 @@ impl Wrong {
     }
 }
 
-/// Builds the table. Each entry gives a version's name, its description, and the arguments for the lab's method on
-/// [`Rules`].
+/// Builds the table. Each lab is introduced by its number and name. Each entry gives a version's name, its description,
+/// and the arguments for the lab's method on [`Rules`].
 macro_rules! wrong_versions {
     ($($number:literal $lab:ident { $($name:literal, $does:literal: $($argument:expr),+;)+ })+) => {
         &[$($(Wrong {

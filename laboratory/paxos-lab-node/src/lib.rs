@@ -28,6 +28,9 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use self::service::Service;
 
+const PANIC_EXIT_CODE: i32 = 1;
+const IO_ERROR_EXIT_CODE: i32 = 74;
+
 /// Runs a node until standard input is closed. The node keeps its data in a subdirectory of the current directory, such
 /// as `n2`.
 ///
@@ -51,7 +54,8 @@ pub fn run_project(design: paxos_project::Design) -> ! {
     run_service(move |id, nodes| project::Service::new(Adapter::new(design, id, nodes)), Box::new(durations))
 }
 
-/// A process that serves the requests described in `service.rs`. Each request and its response carry the same token.
+/// A process that serves the requests described in `service.rs`. Each request and its response carry the same `u64`
+/// token, by which the driver matches them.
 trait TextService:
     Process<
         Message: Serialize + DeserializeOwned + Send,
@@ -70,14 +74,14 @@ fn run_service<P: TextService>(
     durations: Durations<Timer>,
 ) -> ! {
     panic::set_hook(Box::new(|info| {
-        let location = info
-            .location()
-            .map(|location| format!(" at line {} of {}", location.line(), location.file()))
-            .unwrap_or_default();
+        let location = match info.location() {
+            Some(location) => format!(" at line {} of {}", location.line(), location.file()),
+            None => String::new(),
+        };
         let message = info.payload_as_str().unwrap_or_default().replace('\n', " ");
         // `paxos lab cluster` recognises this line by its first word.
         eprintln!("\npanicked with the message `{message}`{location}");
-        exit(1);
+        exit(PANIC_EXIT_CODE);
     }));
 
     let settings = stdin().lines().next().and_then(Result::ok).unwrap_or_default();
@@ -85,7 +89,7 @@ fn run_service<P: TextService>(
         if let Err(error) = serve(&settings, new_service, durations) {
             eprintln!("\n{error}");
         }
-        exit(74);
+        exit(IO_ERROR_EXIT_CODE);
     });
 
     // This thread never calls a rule, so the node exits with its parent process even if a rule loops forever.
@@ -99,15 +103,16 @@ fn serve<P: TextService>(
     new_service: impl FnOnce(NodeId, NodeSet) -> P,
     durations: Durations<Timer>,
 ) -> Result<(), Box<dyn Error>> {
-    let [cluster, id, addresses @ ..] = &settings.split(' ').collect::<Vec<_>>()[..] else {
+    let [cluster_name, id, addresses @ ..] = &settings.split(' ').collect::<Vec<_>>()[..] else {
         return Err("expected a line with the cluster name, this node's ID and every node's address".into());
     };
+
     let id = NodeId(id.parse()?);
     let addresses = addresses.iter().map(|address| address.parse()).collect::<Result<Vec<SocketAddr>, _>>()?;
     let mut peers: BTreeMap<_, _> = (1..NodeId::LIMIT).map(NodeId).zip(addresses).collect();
     let nodes: NodeSet = peers.keys().copied().collect();
 
-    let cluster = (*cluster).to_owned();
+    let cluster = (*cluster_name).to_owned();
     let membership = nodes.to_string();
     let identity = Identity { node: id, cluster, membership, protocol: "lab/1".to_owned() };
     let (store, recovered) = Store::open(std::path::Path::new(&id.to_string()), identity.clone())?;

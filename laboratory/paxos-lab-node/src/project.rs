@@ -20,7 +20,7 @@ pub(crate) struct Service {
     /// For each executed write, the length of the text right after it.
     executed_writes: BTreeMap<String, usize>,
     /// The commands that are waiting for a response, each with its request's token.
-    pending: Vec<(u64, String)>,
+    pending_commands: Vec<(u64, String)>,
 }
 
 impl Process for Service {
@@ -45,23 +45,27 @@ impl Process for Service {
                 // Make the command unique, even across restarts, so that an earlier read in the log can't be mistaken
                 // for this one.
                 let command = if request == "read" { format!("read {} {token}", process::id()) } else { request };
-                self.pending.push((token, command.clone()));
+                self.pending_commands.push((token, command.clone()));
                 Event::Request(Request::Propose(Adapter::command(command.into_bytes())))
             }
         };
 
-        for output in out.inside(|out| self.log.step(event, out)) {
+        let log_outputs = out.inside(|out| self.log.step(event, out));
+        for output in log_outputs {
             if let Output::Chosen { value: Entry::Command(command), .. } = output {
                 let command = String::from_utf8_lossy(Adapter::bytes(&command));
                 let text = self.execute(&command);
-                for (token, _) in self.pending.extract_if(.., |(_, pending)| *pending == command) {
+                for (token, _) in
+                    self.pending_commands.extract_if(.., |(_, pending_command)| *pending_command == command)
+                {
                     out.emit((token, Some(text.clone())));
                 }
             }
         }
 
+        // After losing the leadership, tell the waiting clients to retry on another node.
         if !self.log.leads() {
-            for (token, _) in self.pending.drain(..) {
+            for (token, _) in self.pending_commands.drain(..) {
                 out.emit((token, None));
             }
         }
@@ -80,16 +84,17 @@ impl crate::TextService for Service {}
 
 impl Service {
     pub(crate) const fn new(log: Adapter) -> Self {
-        Self { log, text: String::new(), executed_writes: BTreeMap::new(), pending: Vec::new() }
+        Self { log, text: String::new(), executed_writes: BTreeMap::new(), pending_commands: Vec::new() }
     }
 
     /// Executes a command and returns its response. A duplicate write gets the same response as the original.
     fn execute(&mut self, command: &str) -> String {
+        // Only a write, such as `A1:x`, contains a colon.
         let Some((_, letter)) = command.split_once(':') else { return self.text.clone() };
-        let length = self.executed_writes.entry(command.to_owned()).or_insert_with(|| {
+        let text_len = self.executed_writes.entry(command.to_owned()).or_insert_with(|| {
             self.text += letter;
             self.text.len()
         });
-        self.text[..*length].to_owned()
+        self.text[..*text_len].to_owned()
     }
 }

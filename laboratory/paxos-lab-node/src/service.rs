@@ -18,7 +18,7 @@ use paxos_process::{EffectsOf, Event, EventOf, Process};
 pub(crate) struct Service {
     log: Node,
     /// The commands that are waiting for a response, each with its request's token.
-    pending: Vec<(u64, Command)>,
+    pending_commands: Vec<(u64, Command)>,
 }
 
 impl Process for Service {
@@ -35,9 +35,10 @@ impl Process for Service {
             Event::Receive { from, message } => Event::Receive { from, message },
             Event::Request((token, request)) => match (request.as_str(), request.parse()) {
                 ("show", _) => return out.emit((token, Some(self.log.text().to_owned()))),
+                // The token doubles as the read's ID.
                 ("read", _) => Event::Request(Request::Log(multi::Request::Read(token))),
                 (_, Ok(command @ Command::Numbered(_))) => {
-                    self.pending.push((token, command));
+                    self.pending_commands.push((token, command));
                     Event::Request(Request::Log(multi::Request::Propose(command)))
                 }
                 _ => return out.emit((token, None)),
@@ -62,12 +63,12 @@ impl crate::TextService for Service {}
 
 impl Service {
     pub(crate) const fn new(log: Node) -> Self {
-        Self { log, pending: Vec::new() }
+        Self { log, pending_commands: Vec::new() }
     }
 
     /// Responds to the requests that were waiting for `output`.
     fn respond(&mut self, output: Output, out: &mut EffectsOf<Self>) {
-        let (command, text) = match output {
+        let (command, response) = match output {
             Output::Read { read, text } => return out.emit((read, Some(text))),
             Output::Log(multi::Output::Unreadable { read, .. }) => return out.emit((read, None)),
             Output::Answer { command, text } => (Command::Numbered(command), Some(text)),
@@ -75,8 +76,8 @@ impl Service {
             _ => return,
         };
 
-        for (token, _) in self.pending.extract_if(.., |(_, pending)| *pending == command) {
-            out.emit((token, text.clone()));
+        for (token, _) in self.pending_commands.extract_if(.., |(_, pending_command)| *pending_command == command) {
+            out.emit((token, response.clone()));
         }
     }
 }

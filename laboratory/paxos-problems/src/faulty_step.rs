@@ -14,21 +14,26 @@ use crate::{
     text::{self, in_slot, join_with_and, markdown_table},
 };
 
+const ACCEPTOR_COUNT: u8 = 3;
+const MAJORITY: usize = 2;
+
+/// Generates the problem, sampling runs until one offers an opportunity for a randomly chosen violation.
 pub(crate) fn generate(rng: &mut ProblemRng, protocol: Protocol) -> Problem {
     let violation =
         rng.pick(&[Violation::HiddenVote, Violation::WrongValue, Violation::LateVote, Violation::EarlyLearning]);
+
     rng.sample_until(|rng| {
-        let cluster = Cluster::new(protocol, 3);
+        let cluster = Cluster::new(protocol, ACCEPTOR_COUNT);
         let min_correct_steps = 5 + rng.below(10);
         let mut builder = RunBuilder { cluster, steps: Vec::new(), violation, min_correct_steps, answer: None };
         let client_values = rng.client_values(if protocol == Protocol::Log { 2 } else { 1 });
 
         // For each ballot, the promises that its proposer has received and the values that it has proposed.
-        let mut ballots = [(); 3].map(|()| (Vec::new(), Vec::new()));
-        for (number, action) in random_schedule(rng, client_values[0].len()) {
-            let index = usize::from(number - 1);
-            let ballot = nth_ballot(number);
-            let (promises, values) = &mut ballots[index];
+        let mut proposers = [(); 3].map(|()| (Vec::new(), Vec::new()));
+        for (ballot_number, action) in random_schedule(rng, client_values[0].len()) {
+            let index = usize::from(ballot_number - 1);
+            let ballot = nth_ballot(ballot_number);
+            let (promises, values) = &mut proposers[index];
             match action {
                 Action::Prepare(node) => promises.extend(builder.prepare(node, ballot)),
                 Action::Propose => *values = builder.propose(ballot, promises, &client_values[index]),
@@ -39,7 +44,7 @@ pub(crate) fn generate(rng: &mut ProblemRng, protocol: Protocol) -> Problem {
         }
 
         // Discard the run unless the violation happened and every ballot made a proposal.
-        let answer = builder.answer.filter(|_| ballots.iter().all(|(_, values)| !values.is_empty()))?;
+        let answer = builder.answer.filter(|_| proposers.iter().all(|(_, values)| !values.is_empty()))?;
         let rows = builder.steps.into_iter().zip(1..).map(|(step, number)| vec![format!("{number}"), step]);
         let question = format!(
             "The table shows every step of a run with three acceptors. Exactly one step breaks a rule. The others are \
@@ -78,31 +83,32 @@ enum Action {
 /// Returns a random interleaving of the actions of three ballots, each paired with its ballot's number.
 fn random_schedule(rng: &mut ProblemRng, slot_count: usize) -> Vec<(u8, Action)> {
     let mut timeline = Vec::new();
-    let nodes = NodeSet::first(3);
+    let nodes = NodeSet::first(ACCEPTOR_COUNT);
 
-    for number in 1..=3 {
-        let mut actions: Vec<_> = rng.shuffled(nodes).into_iter().take(2).map(Action::Prepare).collect();
+    for ballot_number in 1..=3 {
+        let mut actions: Vec<_> = rng.shuffled(nodes).into_iter().take(MAJORITY).map(Action::Prepare).collect();
         actions.push(Action::Propose);
-        for node in rng.shuffled(nodes).into_iter().take(rng.pick(&[1, 2, 2])) {
+
+        let acceptors = rng.shuffled(nodes);
+        let voter_count = rng.pick(&[1, 2, 2]);
+        for node in acceptors.into_iter().take(voter_count) {
             // In a log, half of the time the `Accept` for one of the slots is lost.
             let lost_slot = rng.below(2 * slot_count);
-            actions.push(Action::Accept(
-                node,
-                (0..slot_count).filter(|slot| slot_count == 1 || *slot != lost_slot).collect(),
-            ));
+            let delivered_slots = (0..slot_count).filter(|slot| slot_count == 1 || *slot != lost_slot).collect();
+            actions.push(Action::Accept(node, delivered_slots));
         }
         actions.push(Action::Learn(rng.below(slot_count)));
 
         // Stagger the ballots' start times so that they partly overlap.
-        let mut time = 7 * usize::from(number);
+        let mut time = 7 * usize::from(ballot_number);
         for action in actions {
             time += rng.pick(&[1, 1, 1, 2, 2, 5]);
-            timeline.push((time, number, action));
+            timeline.push((time, ballot_number, action));
         }
     }
 
     timeline.sort_by_key(|(time, ..)| *time);
-    timeline.into_iter().map(|(_, number, action)| (number, action)).collect()
+    timeline.into_iter().map(|(_, ballot_number, action)| (ballot_number, action)).collect()
 }
 
 /// Executes a run step by step, describing each step and injecting one violation.
@@ -117,19 +123,20 @@ struct RunBuilder {
 }
 
 impl RunBuilder {
+    /// Delivers a `Prepare` to `node` and returns its promise, or `None` if it refuses.
     fn prepare(&mut self, node: NodeId, ballot: Ballot) -> Option<Promise> {
         let mut report = self.cluster.report(node, ballot)?; // a refusal is treated as a lost `Prepare`
 
         if self.should_inject(Violation::HiddenVote)
-            && let Some((slot, hidden)) = report.pop_last()
+            && let Some((slot, hidden_vote)) = report.pop_last()
         {
             // Report the acceptor's second highest vote instead, if it has one.
             let node_votes = self.cluster.votes.iter().filter(|cast| (cast.node, cast.slot) == (node, slot));
-            if let Some(older) = node_votes.map(|cast| cast.vote.clone()).filter(|vote| *vote < hidden).max() {
+            if let Some(older) = node_votes.map(|cast| cast.vote.clone()).filter(|vote| *vote < hidden_vote).max() {
                 report.insert(slot, older);
             }
             let slot_phrase = self.in_slot(slot);
-            let hidden = text::format_vote(&hidden);
+            let hidden = text::format_vote(&hidden_vote);
             self.mark_next_step_faulty(&format!(
                 "A promise must report the acceptor's highest vote{slot_phrase}. For {node}, that is {hidden}."
             ));
@@ -140,19 +147,22 @@ impl RunBuilder {
         Some((node, report))
     }
 
+    /// Returns the values that the proposer of `ballot` proposes, by slot.
     fn propose(&mut self, ballot: Ballot, promises: &[Promise], client_values: &[Value]) -> Vec<Value> {
         let (mut values, _) = self.cluster.proposals(ballot, promises, client_values);
 
         // The last slot in which a reported vote dictates the value.
-        let constrained =
+        let constrained_slot =
             (0..values.len()).rev().find_map(|slot| Some((slot, highest_reported_vote(promises, slot, values[slot])?)));
-        if let Some((slot, highest)) = constrained
+        if let Some((slot, highest)) = constrained_slot
             && self.should_inject(Violation::WrongValue)
         {
-            let reported = promises.iter().filter_map(|(_, report)| Some(report.get(&slot)?.value));
-            let unreported = if slot + 1 < values.len() { NOOP } else { client_values[slot] };
-            values[slot] =
-                reported.chain([unreported]).find(|value| *value != highest.value).unwrap_or(client_values[slot]);
+            // Prefer another reported value. Failing that, act as if no vote had been reported.
+            let reported_values = promises.iter().filter_map(|(_, report)| Some(report.get(&slot)?.value));
+            let value_without_votes = if slot + 1 < values.len() { NOOP } else { client_values[slot] };
+            let wrong_value = reported_values.chain([value_without_votes]).find(|value| *value != highest.value);
+            values[slot] = wrong_value.unwrap_or(client_values[slot]);
+
             let slot_phrase = self.in_slot(slot);
             let vote = text::format_vote(highest);
             let value = highest.value;
@@ -177,9 +187,8 @@ impl RunBuilder {
                 self.cluster.promised.iter().rfind(|(acceptor, promised)| *acceptor == node && *promised > ballot);
             // If the acceptor had already voted in a higher ballot, it would be unclear which vote it keeps.
             let has_higher_vote = self.cluster.votes.iter().any(|cast| cast.node == node && cast.vote.ballot > ballot);
-            let Some((_, promised)) =
-                higher_promise.filter(|_| !has_higher_vote && self.should_inject(Violation::LateVote))
-            else {
+            let should_vote_late = !has_higher_vote && self.should_inject(Violation::LateVote);
+            let Some((_, promised)) = higher_promise.filter(|_| should_vote_late) else {
                 return self.steps.push(format!("{node} refuses to vote in {ballot}"));
             };
             self.mark_next_step_faulty(&format!(
@@ -201,7 +210,7 @@ impl RunBuilder {
         if !self.cluster.is_chosen(slot, value) {
             let votes: Vec<_> = self.cluster.votes_for(slot, value).collect();
             let voters: NodeSet = votes.iter().map(|cast| cast.node).collect();
-            if !self.should_inject(Violation::EarlyLearning) || voters.len() < 2 {
+            if !self.should_inject(Violation::EarlyLearning) || voters.len() < MAJORITY {
                 return;
             }
             let votes = join_with_and(votes.iter().map(|cast| format!("{} in {}", cast.node, cast.vote.ballot)));

@@ -42,7 +42,8 @@ use crate::{random::ProblemRng, roles::Protocol, run::Run};
 ///
 /// Returns an error if the directory isn't empty or a file can't be written.
 pub fn run(flags: &Problems) -> anyhow::Result<ExitCode> {
-    let directory = OutputDirectory::new(Some(&flags.directory()), "--out", "", true)?;
+    let keep_directory = true;
+    let directory = OutputDirectory::new(Some(&flags.directory()), "--out", "", keep_directory)?;
     let mut paths = Vec::new();
     for (name, text) in generate_files(flags.seed) {
         let path = directory.path().join(name);
@@ -51,14 +52,14 @@ pub fn run(flags: &Problems) -> anyhow::Result<ExitCode> {
         paths.push(path.display().to_string());
     }
 
-    let problems = &paths[0];
-    let answers = &paths[1];
+    let problem_sheet = &paths[0];
+    let answer_sheet = &paths[1];
     let scripts = &paths[2..];
     tell(
         flags.json,
-        &json!({"seed": flags.seed, "problems": problems, "answers": answers, "scripts": scripts}),
+        &json!({"seed": flags.seed, "problems": problem_sheet, "answers": answer_sheet, "scripts": scripts}),
         format_args!(
-            "Wrote {problems} for the students.\nWrote {answers} and {} scripts for the teacher.",
+            "Wrote {problem_sheet} for the students.\nWrote {answer_sheet} and {} scripts for the teacher.",
             scripts.len()
         ),
     );
@@ -76,19 +77,21 @@ struct Problem {
 /// Returns the name and contents of each file: the problem sheet, the answer sheet and then the scripts.
 fn generate_files(seed: u64) -> Vec<(String, String)> {
     // Only the answer sheet mentions the seed, because a student could use it to generate the answers.
-    let mut questions = format!("# Problems on Paxos\n\nGive a reason for each answer.\n\n{ASSUMPTIONS_TEXT}");
-    let mut answers =
+    let mut problem_sheet = format!("# Problems on Paxos\n\nGive a reason for each answer.\n\n{ASSUMPTIONS_TEXT}");
+    let mut answer_sheet =
         format!("# Answers for seed {seed}\n\n`cargo paxos run FILE` replays any script in this directory.\n");
     let mut scripts = Vec::new();
 
     for number in 1..=PROBLEM_COUNT {
         let (title, problem) = generate_problem(seed, number);
-        questions += &format!("\n## {number}. {title}\n\n{}\n", problem.question);
-        answers += &format!("\n## {number}. {title}\n\n{}\n", problem.answer);
+        problem_sheet += &format!("\n## {number}. {title}\n\n{}\n", problem.question);
+        answer_sheet += &format!("\n## {number}. {title}\n\n{}\n", problem.answer);
         scripts.extend(problem.runs.into_iter().map(|(name, run)| (name, run.script)));
     }
 
-    [("problems.md".to_owned(), questions), ("answers.md".to_owned(), answers)].into_iter().chain(scripts).collect()
+    let mut files = vec![("problems.md".to_owned(), problem_sheet), ("answers.md".to_owned(), answer_sheet)];
+    files.extend(scripts);
+    files
 }
 
 /// Generates the problem with this number and returns it with its title. Odd-numbered problems are about Basic Paxos,

@@ -15,8 +15,10 @@ use crate::{
     text::{self, in_slot, join_with_and},
 };
 
-/// Generates a problem whose answer is equally likely to be yes or no. `number` is used to name its script.
-pub(crate) fn generate(rng: &mut ProblemRng, protocol: Protocol, number: usize) -> Problem {
+const ACCEPTOR_COUNT: u8 = 3;
+
+/// Generates a problem whose answer is equally likely to be yes or no. `problem_number` is used to name its script.
+pub(crate) fn generate(rng: &mut ProblemRng, protocol: Protocol, problem_number: usize) -> Problem {
     let is_possible = rng.below(2) == 0;
     rng.sample_until(|rng| {
         let table = random_table(rng, protocol);
@@ -26,8 +28,8 @@ pub(crate) fn generate(rng: &mut ProblemRng, protocol: Protocol, number: usize) 
 
         let (answer, runs) = match find_run(&table) {
             Ok(runs) if is_possible => {
-                let name = format!("{number}.script");
-                (explain_possible(&table, &runs, &name), vec![(name, runs.last()?.clone())])
+                let script_name = format!("{problem_number}.script");
+                (explain_possible(&table, &runs, &script_name), vec![(script_name, runs.last()?.clone())])
             }
             Err(attempts) if !is_possible => (explain_impossible(&table, &attempts)?, Vec::new()),
             Ok(_) | Err(_) => return None,
@@ -49,13 +51,14 @@ pub(crate) fn generate(rng: &mut ProblemRng, protocol: Protocol, number: usize) 
 /// only on the votes in lower ballots, which the table fixes.
 pub(crate) fn find_run(table: &Cluster) -> Result<Vec<Run>, Vec<Run>> {
     let mut runs = Vec::new();
-    let mut run = Run::new(table.protocol, 3);
+    let mut run = Run::new(table.protocol, ACCEPTOR_COUNT);
     while table.votes.iter().any(|cast| cast.vote.ballot > run.ballot) {
         let next_ballot = nth_ballot(run.ballot.node.0 + 1);
         let ballot_votes = || table.votes.iter().filter(|cast| cast.vote.ballot == next_ballot);
 
         // Let the clients request the values in the table, in case the proposer is free to choose.
-        let mut client_values = vec![FRESH_VALUE; ballot_votes().map(|cast| cast.slot + 1).fold(1, usize::max)];
+        let slot_count = ballot_votes().map(|cast| cast.slot + 1).max().unwrap_or(1);
+        let mut client_values = vec![FRESH_VALUE; slot_count];
         for cast in ballot_votes().filter(|cast| cast.vote.value != NOOP) {
             client_values[cast.slot] = cast.vote.value;
         }
@@ -84,14 +87,14 @@ fn conflicting_votes<'a>(table: &'a Cluster, run: &'a Run) -> impl Iterator<Item
 
 /// Generates votes for three ballots. In each slot, each ballot has one value and one or two voters.
 fn random_table(rng: &mut ProblemRng, protocol: Protocol) -> Cluster {
-    let mut table = Cluster::new(protocol, 3);
+    let mut table = Cluster::new(protocol, ACCEPTOR_COUNT);
     let slot_count = if protocol == Protocol::Log { 2 } else { 1 };
     let values = rng.client_values(slot_count);
 
     for slot in 0..slot_count {
         let candidates: Vec<_> = values[..3].iter().map(|ballot_values| ballot_values[slot]).collect();
-        for number in 1..=3 {
-            let vote = Vote { ballot: nth_ballot(number), value: rng.pick(&candidates) };
+        for ballot_number in 1..=3 {
+            let vote = Vote { ballot: nth_ballot(ballot_number), value: rng.pick(&candidates) };
             let voters = rng.shuffled(table.nodes).into_iter().take(rng.pick(&[1, 1, 2]));
             table.votes.extend(voters.map(|node| CastVote { slot, vote: vote.clone(), node }));
         }
@@ -102,27 +105,34 @@ fn random_table(rng: &mut ProblemRng, protocol: Protocol) -> Cluster {
 /// Whether the table makes a good exercise. The last ballot must not simply repeat the values of the previous one. In a
 /// log, each slot must also be possible on its own, or the problem would reduce to a single-decree one.
 fn is_good_exercise(table: &Cluster) -> bool {
-    let ballot_values = |number| -> BTreeSet<Value> {
-        table.votes.iter().filter(|cast| cast.vote.ballot == nth_ballot(number)).map(|cast| cast.vote.value).collect()
+    let ballot_values = |ballot_number| -> BTreeSet<Value> {
+        table
+            .votes
+            .iter()
+            .filter(|cast| cast.vote.ballot == nth_ballot(ballot_number))
+            .map(|cast| cast.vote.value)
+            .collect()
     };
     let is_possible_alone = |slot| {
         let votes =
             table.votes.iter().filter(|cast| cast.slot == slot).map(|cast| CastVote { slot: 0, ..cast.clone() });
-        find_run(&Cluster { votes: votes.collect(), ..Cluster::new(Protocol::Basic, 3) }).is_ok()
+        find_run(&Cluster { votes: votes.collect(), ..Cluster::new(Protocol::Basic, ACCEPTOR_COUNT) }).is_ok()
     };
 
-    ballot_values(2) != ballot_values(3) && (table.protocol == Protocol::Basic || (0..2).all(is_possible_alone))
+    let repeats_values = ballot_values(2) == ballot_values(3);
+    !repeats_values && (table.protocol == Protocol::Basic || (0..2).all(is_possible_alone))
 }
 
 /// Writes the answer for a possible table, with a line for each ballot.
 fn explain_possible(table: &Cluster, runs: &[Run], script_name: &str) -> String {
-    let mut text =
+    let mut answer =
         format!("**Yes.** The ballots run one after the other, as in `{script_name}`. Other messages are lost.\n");
+
     for run in runs {
-        text += &format!("\n- {} promise {}.", join_with_and(run.quorum()), run.ballot);
+        answer += &format!("\n- {} promise {}.", join_with_and(run.quorum()), run.ballot);
         for (slot, value) in run.proposed.iter().enumerate() {
             let slot_phrase = in_slot(table.protocol, slot);
-            text += &match run.highest_vote(slot) {
+            answer += &match run.highest_vote(slot) {
                 Some(highest) => format!(
                     " Their highest vote{slot_phrase} is {}, so {value} is proposed.",
                     text::format_vote(highest)
@@ -131,7 +141,7 @@ fn explain_possible(table: &Cluster, runs: &[Run], script_name: &str) -> String 
             };
         }
     }
-    text
+    answer
 }
 
 /// Writes the answer for an impossible table, with a line for each majority.
@@ -144,26 +154,26 @@ fn explain_impossible(table: &Cluster, attempts: &[Run]) -> Option<String> {
         return None;
     }
 
-    let mut text = format!(
+    let mut answer = format!(
         "**No.** A proposer must propose the value of the highest vote that its promises report. An acceptor that \
          promises {last_ballot}\nhas already cast its votes in lower ballots, because it would refuse them later."
     );
     if table.protocol == Protocol::Log {
-        text += " Each slot is possible on its own, but the same majority must explain both.";
+        answer += " Each slot is possible on its own, but the same majority must explain both.";
     }
-    text += "\n";
+    answer += "\n";
 
-    for run in attempts {
-        let (cast, highest) =
-            conflicting_votes(table, run).find_map(|cast| Some((cast, run.highest_vote(cast.slot)?)))?;
-        let quorum = join_with_and(run.quorum());
+    for attempt in attempts {
+        let (cast, highest_vote) =
+            conflicting_votes(table, attempt).find_map(|cast| Some((cast, attempt.highest_vote(cast.slot)?)))?;
+        let quorum = join_with_and(attempt.quorum());
         let slot_phrase = in_slot(table.protocol, cast.slot);
-        let highest = text::format_vote(highest);
+        let vote_text = text::format_vote(highest_vote);
         let value = cast.vote.value;
-        text += &format!(
-            "\n- If {quorum} promise {last_ballot}, their highest vote{slot_phrase} is {highest}, which rules out \
+        answer += &format!(
+            "\n- If {quorum} promise {last_ballot}, their highest vote{slot_phrase} is {vote_text}, which rules out \
              {value}."
         );
     }
-    Some(text)
+    Some(answer)
 }

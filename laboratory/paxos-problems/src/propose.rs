@@ -16,45 +16,47 @@ pub(crate) fn generate_basic(rng: &mut ProblemRng) -> Problem {
     // Either one case is a trap, in which counting the votes gives the wrong value, or all three answers differ.
     let needs_trap = rng.below(3) > 0;
     let (run, cases) = rng.sample_until(|rng| {
-        let run = Run::random(rng, Protocol::Basic, 1, 25);
+        let run = Run::random(rng, Protocol::Basic, 1, BASIC_DELIVERY_PERCENT);
         let quorums = rng.shuffled(run.cluster.majorities());
         let cases: Vec<Run> = quorums[..3].iter().map(|quorum| run.with_next_ballot(*quorum, &[FRESH_VALUE])).collect();
-        let answers: BTreeSet<_> = cases.iter().map(|case| case.proposed[0]).collect();
+
+        let distinct_answers: BTreeSet<_> = cases.iter().map(|case| case.proposed[0]).collect();
         let has_trap = cases.iter().any(|case| is_outnumbered(case, 0));
-        let is_good_exercise = if needs_trap { has_trap && answers.len() > 1 } else { answers.len() == 3 };
+        let is_good_exercise =
+            if needs_trap { has_trap && distinct_answers.len() > 1 } else { distinct_answers.len() == 3 };
         is_good_exercise.then_some((run, cases))
     });
 
-    let full_run = run.with_next_ballot(run.cluster.nodes, &[FRESH_VALUE]);
+    let run_with_all_promises = run.with_next_ballot(run.cluster.nodes, &[FRESH_VALUE]);
     let mut question = format!(
         "Five acceptors promise {} and report the votes below. The proposer's client asks for {FRESH_VALUE}.\n\n{}\n\n\
          Which value must it propose if the first three promises come from the following acceptors?\n",
-        full_run.ballot,
-        promise_table(&full_run.promises, &["highest vote".to_owned()])
+        run_with_all_promises.ballot,
+        promise_table(&run_with_all_promises.promises, &["highest vote".to_owned()])
     );
 
     let mut answers = Vec::new();
     for (case, letter) in cases.iter().zip('a'..) {
         question += &format!("\n- ({letter}) {}", join_with_and(case.quorum()));
-        answers
-            .push(format!("- ({letter}) {}", explain_proposal(case, 0, "No vote is reported, so any value is safe.")));
+        let explanation = explain_proposal(case, 0, "No vote is reported, so any value is safe.");
+        answers.push(format!("- ({letter}) {explanation}"));
     }
     Problem { question, answer: answers.join("\n"), runs: Vec::new() }
 }
 
 /// Generates the Multi-Paxos version. Its log has a hole, a slot with conflicting votes and at least two commands.
 pub(crate) fn generate_log(rng: &mut ProblemRng) -> Problem {
-    let used_slots = SLOT_COUNT - rng.below(3);
+    let used_slot_count = SLOT_COUNT - rng.below(3);
     let (run, first_free_slot) = rng.sample_until(|rng| {
-        let run = Run::random(rng, Protocol::Log, used_slots, 17);
+        let run = Run::random(rng, Protocol::Log, used_slot_count, LOG_DELIVERY_PERCENT);
         let run = run.with_next_ballot(rng.pick(&run.cluster.majorities()), &[FRESH_VALUE; SLOT_COUNT + 1]);
         let first_free_slot = run.proposed.iter().position(|value| *value == FRESH_VALUE)?;
 
         let has_hole = (0..first_free_slot).any(|slot| run.highest_vote(slot).is_none());
         let has_conflict =
             (0..first_free_slot).any(|slot| reported_values(&run, slot).any(|value| value != run.proposed[slot]));
-        let commands = run.proposed[..first_free_slot].iter().filter(|value| **value != NOOP).count();
-        (has_hole && has_conflict && commands >= 2).then_some((run, first_free_slot))
+        let command_count = run.proposed[..first_free_slot].iter().filter(|value| **value != NOOP).count();
+        (has_hole && has_conflict && command_count >= 2).then_some((run, first_free_slot))
     });
 
     let slot_names: Vec<_> = (0..SLOT_COUNT).map(|slot| format!("s{slot}")).collect();
@@ -70,11 +72,8 @@ pub(crate) fn generate_log(rng: &mut ProblemRng) -> Problem {
         let no_vote_reason = if is_hole { "No vote is reported, but a later slot has one." } else { FREE_SLOT_REASON };
         format!("- s{slot}: {}", explain_proposal(&run, slot, no_vote_reason))
     };
-    Problem {
-        question,
-        answer: (0..=first_free_slot).map(explain_slot).collect::<Vec<_>>().join("\n"),
-        runs: Vec::new(),
-    }
+    let answer = (0..=first_free_slot).map(explain_slot).collect::<Vec<_>>().join("\n");
+    Problem { question, answer, runs: Vec::new() }
 }
 
 /// States the value proposed in `slot` and the reason for it, which is `no_vote_reason` if no promise reports a vote.
@@ -97,13 +96,18 @@ fn reported_values(run: &Run, slot: usize) -> impl Iterator<Item = Value> {
 
 /// Formats a table with a row for each promise and a column for each slot.
 fn promise_table(promises: &[Promise], slot_titles: &[String]) -> String {
-    let row = |(node, report): &Promise| {
+    let to_row = |(node, report): &Promise| {
         let votes = (0..slot_titles.len()).map(|slot| report.get(&slot).map_or(NO_VOTE.to_owned(), text::format_vote));
         [node.to_string()].into_iter().chain(votes).collect()
     };
-    markdown_table(["acceptor"].into_iter().chain(slot_titles.iter().map(String::as_str)), promises.iter().map(row))
+
+    let titles = ["acceptor"].into_iter().chain(slot_titles.iter().map(String::as_str));
+    markdown_table(titles, promises.iter().map(to_row))
 }
 
+/// The probability that an `Accept` arrives in the Basic Paxos problem.
+const BASIC_DELIVERY_PERCENT: usize = 25;
+const LOG_DELIVERY_PERCENT: usize = 17;
 /// The number of slots shown in the Multi-Paxos problem.
 const SLOT_COUNT: usize = 5;
 const FREE_SLOT_REASON: &str = "No vote is reported here or in a later slot.";

@@ -39,6 +39,7 @@ impl ProblemRng {
         nodes.iter().filter(|_| self.below(100) < percent).collect()
     }
 
+    /// Returns the items in random order, using a Fisher-Yates shuffle.
     pub(crate) fn shuffled<T>(&mut self, items: impl IntoIterator<Item = T>) -> Vec<T> {
         let mut items: Vec<T> = items.into_iter().collect();
         for last in 1..items.len() {
@@ -49,12 +50,14 @@ impl ProblemRng {
 
     /// Returns the clients' values for four ballots, indexed by ballot and then by slot. All values are distinct.
     pub(crate) fn client_values(&mut self, slot_count: usize) -> Vec<Vec<Value>> {
-        self.shuffled(COLOURS.split(' ').take(4 * slot_count)).chunks(slot_count).map(<[_]>::to_vec).collect()
+        let colours = self.shuffled(COLOURS.split(' ').take(4 * slot_count));
+        colours.chunks(slot_count).map(<[_]>::to_vec).collect()
     }
 }
 
 /// A value that isn't in [`COLOURS`], so no acceptor in a random run has voted for it.
 pub(crate) const FRESH_VALUE: Value = "white";
 
+/// The values that clients propose, separated by spaces.
 const COLOURS: &str =
     "red green blue black pink grey brown gold lime plum teal navy rust jade ruby sand rose mint cyan tan";

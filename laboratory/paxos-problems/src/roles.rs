@@ -52,7 +52,8 @@ impl Cluster {
 
     /// Returns all minimal majorities, in lexicographic order.
     pub(crate) fn majorities(&self) -> Vec<NodeSet> {
-        let mut majorities: Vec<_> = self.nodes.subsets().filter(|set| set.len() == self.nodes.len() / 2 + 1).collect();
+        let majority_size = self.nodes.len() / 2 + 1;
+        let mut majorities: Vec<_> = self.nodes.subsets().filter(|set| set.len() == majority_size).collect();
         majorities.sort_by_key(|set| set.iter().collect::<Vec<_>>());
         majorities
     }
@@ -94,23 +95,31 @@ impl Cluster {
         promises: &[Promise],
         client_values: &[Value],
     ) -> (Vec<Value>, usize) {
-        if self.protocol == Protocol::Basic {
-            let mut proposer = Proposer::new(ballot.node, self.quorums());
-            let mut messages =
-                step_and_collect(&mut proposer, Event::Request(single::Request::Propose(client_values[0])));
-            for (from, report) in promises {
-                let message = single::Message::Promise { ballot, accepted: report.get(&0).cloned() };
-                messages.extend(step_and_collect(&mut proposer, Event::Receive { from: *from, message }));
-            }
-            let proposed_value =
-                |message| if let single::Message::Accept { value, .. } = message { Some(value) } else { None };
-            return (messages.into_iter().filter_map(proposed_value).collect(), 0);
+        match self.protocol {
+            Protocol::Basic => (self.basic_proposals(ballot, promises, client_values[0]), 0),
+            Protocol::Log => self.log_proposals(ballot, promises, client_values),
+        }
+    }
+
+    fn basic_proposals(&self, ballot: Ballot, promises: &[Promise], client_value: Value) -> Vec<Value> {
+        let mut proposer = Proposer::new(ballot.node, self.quorums());
+        let mut messages = step_and_collect(&mut proposer, Event::Request(single::Request::Propose(client_value)));
+        for (from, report) in promises {
+            let message = single::Message::Promise { ballot, accepted: report.get(&0).cloned() };
+            messages.extend(step_and_collect(&mut proposer, Event::Receive { from: *from, message }));
         }
 
+        let proposed_value =
+            |message| if let single::Message::Accept { value, .. } = message { Some(value) } else { None };
+        messages.into_iter().filter_map(proposed_value).collect()
+    }
+
+    fn log_proposals(&self, ballot: Ballot, promises: &[Promise], client_values: &[Value]) -> (Vec<Value>, usize) {
         let proposed_value =
             |message| if let Message::Accept { value, .. } = message { Some(to_value(&value)) } else { None };
         let mut leader = Replica::new(ballot.node, self.quorums());
         let mut values = Vec::new();
+
         step_and_collect(&mut leader, Event::Request(multi::Request::Campaign));
         for (from, report) in promises {
             let to_log_vote = |vote: &Vote<_>| Vote { ballot: vote.ballot, value: to_entry(vote.value) };
@@ -119,12 +128,12 @@ impl Cluster {
             values.extend(step_and_collect(&mut leader, event).into_iter().filter_map(proposed_value));
         }
 
-        let recovered_slots = values.len();
-        for command in client_values.iter().skip(recovered_slots) {
+        let recovered_slot_count = values.len();
+        for command in client_values.iter().skip(recovered_slot_count) {
             let event = Event::Request(multi::Request::Propose(*command));
             values.extend(step_and_collect(&mut leader, event).into_iter().filter_map(proposed_value));
         }
-        (values, recovered_slots)
+        (values, recovered_slot_count)
     }
 
     /// Whether a learner that received every vote for `value` in `slot` would learn it.
@@ -158,6 +167,7 @@ impl Cluster {
     fn history_messages<M>(&self, node: NodeId, accept: fn(&CastVote) -> M, prepare: fn(Ballot) -> M) -> Vec<M> {
         let mut votes: Vec<_> = self.votes.iter().filter(|cast| cast.node == node).collect();
         votes.sort_by_key(|cast| cast.vote.ballot);
+
         let promises =
             self.promised.iter().filter(|(acceptor, _)| *acceptor == node).map(|(_, ballot)| prepare(*ballot));
         votes.into_iter().map(accept).chain(promises).collect()

@@ -34,8 +34,8 @@ pub(crate) struct Run {
 
 impl Run {
     pub(crate) fn new(protocol: Protocol, node_count: u8) -> Self {
-        let name = if protocol == Protocol::Basic { "basic" } else { "small" };
-        let script = format!("protocol {name}\nnodes {node_count}\ndisk at-once\n");
+        let protocol_name = if protocol == Protocol::Basic { "basic" } else { "small" };
+        let script = format!("protocol {protocol_name}\nnodes {node_count}\ndisk at-once\n");
         let cluster = Cluster::new(protocol, node_count);
         Self { cluster, script, ballot: nth_ballot(0), promises: Vec::new(), proposed: Vec::new() }
     }
@@ -60,7 +60,7 @@ impl Run {
         let is_log = self.cluster.protocol == Protocol::Log;
         let promise_from = |node| (node, self.cluster.report(node, ballot).expect("no ballot is higher"));
         let promises: Vec<_> = quorum.iter().map(promise_from).collect();
-        let (proposed, recovered_slots) = self.cluster.proposals(ballot, &promises, client_values);
+        let (proposed, recovered_slot_count) = self.cluster.proposals(ballot, &promises, client_values);
 
         let proposer = ballot.node;
         let request = if is_log { "campaign".to_owned() } else { format!("propose {}", client_values[0]) };
@@ -70,7 +70,7 @@ impl Run {
                 &format!("deliver {proposer} {node} Prepare {ballot}\ndeliver {node} {proposer} Promise {ballot}\n");
         }
         if is_log {
-            for command in client_values.iter().skip(recovered_slots) {
+            for command in client_values.iter().skip(recovered_slot_count) {
                 script += &format!("request {proposer} propose {command}\n");
             }
         }

@@ -24,10 +24,8 @@ fn each_script_produces_the_votes_shown_in_its_problem() {
     let mut script_count = 0;
     for problem in SHEETS.iter().flatten() {
         let mentioned_scripts = problem.answer.split('`').filter(|word| word.ends_with(".script"));
-        assert_eq!(
-            mentioned_scripts.collect::<BTreeSet<_>>(),
-            problem.runs.iter().map(|(name, _)| name.as_str()).collect()
-        );
+        let attached_scripts: BTreeSet<_> = problem.runs.iter().map(|(name, _)| name.as_str()).collect();
+        assert_eq!(mentioned_scripts.collect::<BTreeSet<_>>(), attached_scripts);
         assert!(!problem.answer.starts_with("**Yes") || problem.runs.len() == 1);
 
         for (name, run) in &problem.runs {
@@ -38,15 +36,13 @@ fn each_script_produces_the_votes_shown_in_its_problem() {
             };
 
             // A script such as `2-s1-red.script` continues with a fifth ballot, which chooses the value in its name.
-            if let Some((_, value)) = name.trim_end_matches(".script").split_once('-') {
+            if let Some((_, slot_and_value)) = name.trim_end_matches(".script").split_once('-') {
                 let extra_votes = cluster.votes.extract_if(.., |cast| cast.vote.ballot == nth_ballot(5));
                 let slot_name = |cast: &CastVote| text::in_slot(cluster.protocol, cast.slot).replace(" in ", "");
                 let extra_votes: Vec<_> =
                     extra_votes.map(|cast| format!("{}-{}", slot_name(&cast), cast.vote.value)).collect();
-                assert!(
-                    extra_votes.len() == 3 && extra_votes.iter().all(|vote| vote.trim_start_matches('-') == value),
-                    "{name}"
-                );
+                assert_eq!(extra_votes.len(), 3, "{name}");
+                assert!(extra_votes.iter().all(|vote| vote.trim_start_matches('-') == slot_and_value), "{name}");
             }
 
             assert!(problem.question.ends_with(&text::vote_table(&cluster)), "{}\n{}", problem.question, run.script);
@@ -69,21 +65,22 @@ fn the_search_can_reproduce_the_votes_of_random_runs() {
         log_requests.push((node, multi::Request::Propose(value.to_string())));
     }
 
-    let mut contested_runs = [0, 0];
+    let mut contested_run_counts = [0, 0];
     for seed in 0..400 {
         let basic_votes = random_votes(seed, basic_world(&header), &basic_requests[..6], Protocol::Basic);
         let log_votes = random_votes(seed, log_world(&header), &log_requests, Protocol::Log);
-        for (table, count) in [basic_votes, log_votes].iter().zip(&mut contested_runs) {
+        for (table, count) in [basic_votes, log_votes].iter().zip(&mut contested_run_counts) {
             assert!(possible_votes::find_run(table).is_ok(), "seed {seed}\n{}", text::vote_table(table));
-            let has_conflict =
-                |a: &CastVote| table.votes.iter().any(|b| a.slot == b.slot && a.vote.value != b.vote.value);
+            let has_conflict = |cast: &CastVote| {
+                table.votes.iter().any(|other| cast.slot == other.slot && cast.vote.value != other.vote.value)
+            };
             *count += usize::from(table.votes.iter().any(has_conflict));
         }
     }
 
     assert!(
-        contested_runs.iter().all(|count| *count >= 10),
-        "too few runs have two values in a slot: {contested_runs:?}"
+        contested_run_counts.iter().all(|count| *count >= 10),
+        "too few runs have two values in a slot: {contested_run_counts:?}"
     );
 }
 
@@ -95,7 +92,7 @@ fn problems_vary_and_answers_cannot_be_guessed() {
     };
 
     let violations = ["must report", "must propose", "must refuse", "must wait"];
-    for (numbers, phrases, expected_range) in [
+    for (problem_numbers, phrases, expected_percentages) in [
         (&[1][..], &["have voted for it", "can't be chosen", "`.\n- If "][..], 20..=65),
         (&[2], &["No value is chosen in s0", "No value is chosen in s1"], 45..=85),
         (&[3], &["(a) **red", "(b) **green", "(c) **blue", "white"], 5..=45),
@@ -103,14 +100,15 @@ fn problems_vary_and_answers_cannot_be_guessed() {
         (&[5, 6], &["**Yes", "**No"], 35..=65),
         (&[7, 8], &violations, 10..=45),
     ] {
-        for (number, phrase) in numbers.iter().flat_map(|number| phrases.iter().map(move |phrase| (*number, phrase))) {
-            assert!(
-                expected_range.contains(&percent_with(number, phrase)),
-                "{number}, {phrase}: {} %",
-                percent_with(number, phrase)
-            );
+        for &number in problem_numbers {
+            for phrase in phrases {
+                let percent = percent_with(number, phrase);
+                assert!(expected_percentages.contains(&percent), "{number}, {phrase}: {percent} %");
+            }
         }
     }
+
+    // No step is the faulty one on too many sheets.
     assert!((1..20).all(|step| [7, 8].iter().all(|number| percent_with(*number, &format!("Step {step}.")) <= 30)));
 
     for index in 0..PROBLEM_COUNT {
@@ -166,7 +164,8 @@ where
     let faults =
         Bounds { fires: 20, duplicates: 9, drops: 20, crashes: 4, cuts: 20, ..Bounds::requests(requests.to_vec()) };
     let bounds = Bounds { may_crash: NodeSet::first(3), ahead: 3, ..faults };
-    Random::new(seed).ticking().run(&mut world, &bounds, &[], 200, &mut Vec::new(), &mut ());
+    let max_steps = 200;
+    Random::new(seed).ticking().run(&mut world, &bounds, &[], max_steps, &mut Vec::new(), &mut ());
 
     let mut table = collect_votes(&world, protocol);
     let ballots: BTreeSet<_> = table.votes.iter().map(|cast| cast.vote.ballot).collect();
@@ -193,9 +192,11 @@ fn collect_votes<P: Observed<Decree: ToString> + Clone + Hash>(world: &World<P>,
 
 /// One sheet of problems for each seed.
 static SHEETS: LazyLock<Vec<Vec<Problem>>> = LazyLock::new(|| {
-    (0..SEED_COUNT as u64)
-        .map(|seed| (1..=PROBLEM_COUNT).map(|number| generate_problem(seed, number).1).collect())
-        .collect()
+    let generate_sheet = |seed| {
+        let titled_problems = (1..=PROBLEM_COUNT).map(|number| generate_problem(seed, number));
+        titled_problems.map(|(_title, problem)| problem).collect()
+    };
+    (0..SEED_COUNT as u64).map(generate_sheet).collect()
 });
 
 const SEED_COUNT: usize = 50;

@@ -33,9 +33,11 @@ pub(crate) fn markdown_table(
     let mut all_rows: Vec<Vec<String>> = vec![titles.into_iter().map(|title| title.to_string()).collect()];
     all_rows.extend(rows);
 
-    let width = |column: usize| all_rows.iter().map(|row| row[column].chars().count()).fold(3, usize::max);
-    let widths: Vec<usize> = (0..all_rows[0].len()).map(width).collect();
-    all_rows.insert(1, widths.iter().map(|width| "-".repeat(*width)).collect());
+    let column_width =
+        |column: usize| all_rows.iter().map(|row| row[column].chars().count()).fold(MIN_COLUMN_WIDTH, usize::max);
+    let widths: Vec<usize> = (0..all_rows[0].len()).map(column_width).collect();
+    let separator_row = widths.iter().map(|width| "-".repeat(*width)).collect();
+    all_rows.insert(1, separator_row);
 
     let format_row = |row: &Vec<String>| {
         let cells: Vec<_> = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:width$}")).collect();
@@ -48,7 +50,8 @@ pub(crate) fn markdown_table(
 pub(crate) fn vote_table(cluster: &Cluster) -> String {
     // Basic Paxos has no slot column.
     let skipped_columns = usize::from(cluster.protocol == Protocol::Basic);
-    let rows: BTreeSet<_> = cluster.votes.iter().map(|cast| (cast.slot, cast.vote.ballot)).collect();
+    let slots_and_ballots: BTreeSet<_> = cluster.votes.iter().map(|cast| (cast.slot, cast.vote.ballot)).collect();
+
     let to_row = |(slot, ballot)| {
         let find_vote =
             |node| cluster.votes.iter().find(|cast| (cast.slot, cast.vote.ballot, cast.node) == (slot, ballot, node));
@@ -56,12 +59,12 @@ pub(crate) fn vote_table(cluster: &Cluster) -> String {
         [format!("s{slot}"), ballot.to_string()].into_iter().chain(cells).skip(skipped_columns).collect()
     };
 
-    let nodes = cluster.nodes.iter().map(|node| node.to_string());
-    markdown_table(
-        ["slot", "ballot"].map(String::from).into_iter().chain(nodes).skip(skipped_columns),
-        rows.into_iter().map(to_row),
-    )
+    let node_names = cluster.nodes.iter().map(|node| node.to_string());
+    let titles = ["slot", "ballot"].map(String::from).into_iter().chain(node_names).skip(skipped_columns);
+    markdown_table(titles, slots_and_ballots.into_iter().map(to_row))
 }
+
+const MIN_COLUMN_WIDTH: usize = 3;
 
 /// The table cell for an acceptor that hasn't voted.
 pub(crate) const NO_VOTE: &str = "–";

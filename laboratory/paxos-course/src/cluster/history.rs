@@ -33,7 +33,9 @@ pub(super) struct Request {
 
 /// The requests that have completed or been abandoned.
 #[derive(Default)]
-pub(super) struct History(pub(super) Vec<Request>);
+pub(super) struct History {
+    pub(super) requests: Vec<Request>,
+}
 
 impl History {
     pub(super) fn acknowledged_write_count(&self) -> usize {
@@ -42,12 +44,15 @@ impl History {
 
     /// Returns the letter of each acknowledged write and the time of its response.
     fn acknowledged_writes(&self) -> impl Iterator<Item = (char, u64)> {
-        self.0.iter().filter_map(|request| Some((request.letter?, request.response.as_ref()?.0)))
+        self.requests.iter().filter_map(|request| {
+            let (acknowledged_at, _) = request.response.as_ref()?;
+            Some((request.letter?, *acknowledged_at))
+        })
     }
 
     /// Fails with a [`StudentBug`] unless the history is linearizable. Call this only while no request is in progress.
     pub(super) fn check(&self) -> anyhow::Result<()> {
-        if let Some(bug) = self.0.iter().find_map(|request| self.find_obvious_bug(request)) {
+        if let Some(bug) = self.requests.iter().find_map(|request| self.find_obvious_bug(request)) {
             bail!(StudentBug(bug));
         }
 
@@ -65,13 +70,15 @@ impl History {
     /// Describes a bug that is evident from this request's response, without a linearizability search.
     fn find_obvious_bug(&self, Request { client, letter, sent_at, response }: &Request) -> Option<String> {
         let (_, text) = response.as_ref()?;
-        let mut letters = self.0.iter().filter_map(|request| request.letter);
-        let description = if let Some(duplicate) = letters.find(|letter| text.matches(*letter).count() > 1) {
-            format!("the write of `{duplicate}` was executed more than once")
-        } else if let Some((lost, _)) = self
+        let mut written_letters = self.requests.iter().filter_map(|request| request.letter);
+        let duplicate_letter = written_letters.find(|letter| text.matches(*letter).count() > 1);
+        let lost_write = self
             .acknowledged_writes()
-            .find(|(letter, acknowledged_at)| acknowledged_at < sent_at && !text.contains(*letter))
-        {
+            .find(|(letter, acknowledged_at)| acknowledged_at < sent_at && !text.contains(*letter));
+
+        let description = if let Some(duplicate) = duplicate_letter {
+            format!("the write of `{duplicate}` was executed more than once")
+        } else if let Some((lost, _)) = lost_write {
             format!("the acknowledged write of `{lost}` is missing from a later response")
         } else {
             let letter = letter.filter(|letter| !text.ends_with(*letter))?;
@@ -89,27 +96,26 @@ impl History {
             let action = match *letter {
                 None => Action::Get { result: text.and_then(to_value) },
                 Some(letter) => {
+                    // The checker expects the value from before the append.
                     let value = text.map(|text| to_value(text.strip_suffix(letter).unwrap_or(text)));
                     Action::Append { suffix: letter.to_string(), before: Before { existed: None, value } }
                 }
             };
+
             let end = response.as_ref().map_or(End::Unknown, |(time, _)| End::Returned(*time));
-            Call {
-                client: u64::from(*client) - u64::from('A') + 1,
-                key: "text".to_owned(),
-                action,
-                invoke: *sent_at,
-                end,
-            }
+            let client_number = u64::from(*client) - u64::from('A') + 1;
+            Call { client: client_number, key: "text".to_owned(), action, invoke: *sent_at, end }
         };
 
-        self.0.iter().map(to_call).collect()
+        self.requests.iter().map(to_call).collect()
     }
 }
 
 /// Quotes a text for a message. An incorrect rule can make the text very long, so only its start is shown.
 pub(super) fn quote_truncated(text: &str) -> String {
-    let (prefix, rest) = text.split_at(text.floor_char_boundary(70));
+    const MAX_QUOTED_BYTES: usize = 70;
+
+    let (prefix, rest) = text.split_at(text.floor_char_boundary(MAX_QUOTED_BYTES));
     format!("{prefix:?}{}", if rest.is_empty() { "" } else { "…" })
 }
 
@@ -120,7 +126,7 @@ mod tests {
     #[test]
     fn each_kind_of_incorrect_response_is_diagnosed() {
         // A client writes `a`, writes `b`, and reads.
-        let check = |responses: [&str; 3], expected: &str| {
+        let assert_diagnosis = |responses: [&str; 3], expected: &str| {
             let requests = [(1, Some('a')), (3, Some('b')), (5, None)].into_iter().zip(responses);
             let requests = requests.map(|((sent_at, letter), text)| Request {
                 client: 'A',
@@ -128,15 +134,15 @@ mod tests {
                 sent_at,
                 response: Some((sent_at + 1, text.into())),
             });
-            let diagnosis =
-                History(requests.collect()).check().map_or_else(|error| error.to_string(), |()| "right".into());
+            let history = History { requests: requests.collect() };
+            let diagnosis = history.check().map_or_else(|error| error.to_string(), |()| "right".into());
             assert!(diagnosis.starts_with(expected), "{responses:?}: {diagnosis}");
         };
 
-        check(["a", "ab", "ab"], "right");
-        check(["a", "ab", "aba"], "the write of `a` was executed more than once");
-        check(["a", "ab", "a"], "the acknowledged write of `b` is missing");
-        check(["", "a", "ab"], "the response to the write of `a` does not end");
-        check(["a", "ab", "ba"], "the history is not linearizable");
+        assert_diagnosis(["a", "ab", "ab"], "right");
+        assert_diagnosis(["a", "ab", "aba"], "the write of `a` was executed more than once");
+        assert_diagnosis(["a", "ab", "a"], "the acknowledged write of `b` is missing");
+        assert_diagnosis(["", "a", "ab"], "the response to the write of `a` does not end");
+        assert_diagnosis(["a", "ab", "ba"], "the history is not linearizable");
     }
 }

@@ -89,13 +89,15 @@ impl Nodes {
     pub(super) fn kill(&self, node: NodeId) -> anyhow::Result<u32> {
         self.check_health()?;
         // Dropping the process kills it.
-        Ok(lock(&self.running).remove(&node).context("cannot kill a node that isn't running")?.process.id())
+        let removed = lock(&self.running).remove(&node).context("cannot kill a node that isn't running")?;
+        Ok(removed.process.id())
     }
 
     /// Sends a request once. Returns `None` if the node rejects it or doesn't respond in time.
     pub(super) fn try_request(&self, node: NodeId, request: &str) -> Option<String> {
         let deadline = Instant::now() + ATTEMPT_TIMEOUT.min(self.timeout);
-        Client::connect(self.addresses[&node], &self.cluster_name, None, deadline).ok()?.ask(&request, deadline).ok()?
+        let mut client = Client::connect(self.addresses[&node], &self.cluster_name, None, deadline).ok()?;
+        client.ask(&request, deadline).ok()?
     }
 
     /// Retries `attempt` until it returns a value. On a timeout, fails with a [`StudentBug`] whose description starts
@@ -111,8 +113,9 @@ impl Nodes {
             self.check_health()?;
         }
 
-        let running: NodeSet = lock(&self.running).keys().copied().collect();
-        let diagnosis = match running.iter().find(|node| self.try_request(*node, "show").is_none()) {
+        // Any node responds to `show` immediately, so this request reveals one that is stuck.
+        let running_nodes: NodeSet = lock(&self.running).keys().copied().collect();
+        let diagnosis = match running_nodes.iter().find(|node| self.try_request(*node, "show").is_none()) {
             Some(node) => format!("{node} is not responding at all, so one of your functions may never return"),
             None => "the nodes are running, but the log is making no progress".to_owned(),
         };

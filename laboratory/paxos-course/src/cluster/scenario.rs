@@ -19,7 +19,7 @@ use super::{
 /// One run of the scenario, with its history and the narration printed so far.
 pub(super) struct Scenario {
     nodes: Nodes,
-    start: Instant,
+    started_at: Instant,
     history: Mutex<History>,
     killed_leader: OnceLock<NodeId>,
     narration: Mutex<Vec<String>>,
@@ -40,7 +40,7 @@ impl Scenario {
     pub(super) fn new(nodes: Nodes, print: fn(&str)) -> Self {
         Self {
             nodes,
-            start: Instant::now(),
+            started_at: Instant::now(),
             history: Mutex::default(),
             killed_leader: OnceLock::new(),
             narration: Mutex::default(),
@@ -60,12 +60,13 @@ impl Scenario {
         self.write_all(&mut clients, 'a'..='z')?;
         self.read_and_check(&mut clients[0])?;
 
-        let killed = *self.killed_leader.get().context("no leader was killed")?;
-        let (pid, _) = self.nodes.start(killed)?;
-        self.narrate(format!("{killed} restarts from its disk as process {pid}. The clients now append A to Z."));
+        let old_leader = *self.killed_leader.get().context("no leader was killed")?;
+        let (pid, _) = self.nodes.start(old_leader)?;
+        self.narrate(format!("{old_leader} restarts from its disk as process {pid}. The clients now append A to Z."));
         self.write_all(&mut clients, 'A'..='Z')?;
-        self.wait_until_replicated(&self.read_and_check(&mut clients[0])?)?;
-        self.narrate(format!("{killed} has caught up, and all three nodes have the same text."));
+        let leader_text = self.read_and_check(&mut clients[0])?;
+        self.wait_until_replicated(&leader_text)?;
+        self.narrate(format!("{old_leader} has caught up, and all three nodes have the same text."));
 
         for node in ALL_NODES.iter() {
             self.nodes.kill(node)?;
@@ -78,9 +79,9 @@ impl Scenario {
         self.wait_until_replicated(&text)?;
 
         let history = self.history();
-        let writes = history.acknowledged_write_count();
-        let requests = history.0.len();
-        self.narrate(format!("The history of {writes} writes and {} reads is linearizable.", requests - writes));
+        let write_count = history.acknowledged_write_count();
+        let read_count = history.requests.len() - write_count;
+        self.narrate(format!("The history of {write_count} writes and {read_count} reads is linearizable."));
         Ok(text)
     }
 
@@ -99,8 +100,8 @@ impl Scenario {
         let next_letter = || lock(&letters).next();
         let run_client = |client: &mut Client| {
             while let Some(letter) = next_letter() {
-                self.call(client, Some(letter))?;
-                self.call(client, None)?;
+                self.call_and_record(client, Some(letter))?;
+                self.call_and_record(client, None)?;
             }
             Ok(())
         };
@@ -116,22 +117,22 @@ impl Scenario {
 
     /// Reads the text and checks the history so far. No client may be writing.
     fn read_and_check(&self, client: &mut Client) -> anyhow::Result<String> {
-        let text = self.call(client, None)?;
+        let text = self.call_and_record(client, None)?;
         self.narrate(format!("A read from the leader, {}, returns {}.", client.leader, quote_truncated(&text)));
         self.history().check()?;
         Ok(text)
     }
 
-    /// Waits until every node has executed the whole log and holds `text`. This needs its own check, because clients
-    /// only see the leader's text.
-    fn wait_until_replicated(&self, text: &str) -> anyhow::Result<()> {
+    /// Waits until every node has executed the whole log and holds `leader_text`. This needs its own check, because
+    /// clients only see the leader's text.
+    fn wait_until_replicated(&self, leader_text: &str) -> anyhow::Result<()> {
         for node in ALL_NODES.iter() {
-            // A node whose text is a proper prefix of `text` is still catching up.
-            let is_final = |node_text: &String| node_text == text || !text.starts_with(node_text);
+            // A node whose text is a proper prefix of the leader's is still catching up.
+            let is_final = |node_text: &String| node_text == leader_text || !leader_text.starts_with(node_text);
             let poll = || self.nodes.try_request(node, "show").filter(is_final);
             let node_text = self.nodes.wait_for(&format!("{node} has not caught up"), poll)?;
             ensure!(
-                node_text == text,
+                node_text == leader_text,
                 StudentBug(format!("{node}'s text differs from the leader's: {}", quote_truncated(&node_text)))
             );
         }
@@ -139,24 +140,24 @@ impl Scenario {
     }
 
     /// Writes `letter`, or reads if it is `None`, and records the request in the history.
-    fn call(&self, client: &mut Client, letter: Option<char>) -> anyhow::Result<String> {
-        let now = || self.start.elapsed().as_nanos() as u64;
+    fn call_and_record(&self, client: &mut Client, letter: Option<char>) -> anyhow::Result<String> {
+        let now = || self.started_at.elapsed().as_nanos() as u64;
         let sent_at = now();
-        let text = match letter {
+        let result = match letter {
             Some(letter) => self.write(client, letter),
-            None => self.send(client, "read"),
+            None => self.send_with_retries(client, "read"),
         };
 
-        let response = text.as_ref().ok().map(|text| (now(), text.clone()));
-        self.history().0.push(Request { client: client.name, letter, sent_at, response });
-        text
+        let response = result.as_ref().ok().map(|text| (now(), text.clone()));
+        self.history().requests.push(Request { client: client.name, letter, sent_at, response });
+        result
     }
 
     /// Appends `letter`. When it reaches [`FAILOVER_LETTER`], also kills the leader and retries the command.
     fn write(&self, client: &mut Client, letter: char) -> anyhow::Result<String> {
         client.sequence_number += 1;
         let command = format!("{}{}:{letter}", client.name, client.sequence_number);
-        let text = self.send(client, &command)?;
+        let text = self.send_with_retries(client, &command)?;
         if letter != FAILOVER_LETTER {
             return Ok(text);
         }
@@ -168,7 +169,7 @@ impl Scenario {
         self.narrate(format!("The leader, {leader}, executes {command}. Its response is deliberately dropped."));
         self.narrate(format!("{leader} (process {pid}) is killed in the middle of the writes."));
 
-        let text = self.send(client, &command)?;
+        let text = self.send_with_retries(client, &command)?;
         let Client { name, leader, .. } = client;
         self.narrate(format!(
             "Client {name} retries {command}. {leader} has taken over and responds with {}.",
@@ -178,8 +179,9 @@ impl Scenario {
     }
 
     /// Sends the request to each node in turn, starting with the presumed leader, until one responds.
-    fn send(&self, client: &mut Client, request: &str) -> anyhow::Result<String> {
-        self.nodes.wait_for(&format!("client {} still has no response to `{request}`", client.name), || {
+    fn send_with_retries(&self, client: &mut Client, request: &str) -> anyhow::Result<String> {
+        let symptom = format!("client {} still has no response to `{request}`", client.name);
+        self.nodes.wait_for(&symptom, || {
             let text = self.nodes.try_request(client.leader, request);
             if text.is_none() {
                 client.leader = ALL_NODES.iter().find(|node| *node > client.leader).unwrap_or(NodeId(1));

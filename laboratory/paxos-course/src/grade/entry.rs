@@ -44,11 +44,8 @@ impl Entry {
     fn new(root: &Path, path: PathBuf, problem: Option<&'static str>) -> Self {
         let relative = path.strip_prefix(root).unwrap_or(&path);
         // Parse an empty folder's path as if the folder contained a file.
-        let name = ParsedName::parse(&if problem == Some(EMPTY_FOLDER_ERROR) {
-            relative.join("-")
-        } else {
-            relative.to_owned()
-        });
+        let file_path = if problem == Some(EMPTY_FOLDER_ERROR) { relative.join("-") } else { relative.to_owned() };
+        let name = ParsedName::parse(&file_path);
 
         let may_be_source = problem.is_none() && matches!(name.format, Format::Rust | Format::Text);
         let lab_from_imports =
@@ -56,9 +53,9 @@ impl Entry {
         let is_rust = name.format == Format::Rust || lab_from_imports.is_some();
 
         // In a name such as `vote-notes.pdf`, "vote" is just a word and doesn't identify the lab.
-        let lab_from_name =
-            name.lab.filter(|_| is_rust || name.format == Format::Archive || name.upload_number().is_some());
-        let lab = if name.upload_number().is_some() { lab_from_name } else { lab_from_imports.or(lab_from_name) };
+        let is_plain_upload = name.upload_number().is_some();
+        let lab_from_name = name.lab.filter(|_| is_rust || name.format == Format::Archive || is_plain_upload);
+        let lab = if is_plain_upload { lab_from_name } else { lab_from_imports.or(lab_from_name) };
 
         let problem = problem.or(match name.format {
             Format::Archive => Some(ARCHIVE_ERROR),
@@ -74,33 +71,42 @@ impl Entry {
     }
 }
 
-/// Adds the files under `folder` to `paths`, descending at most `depth` levels. Anything that can't be read is added
-/// with the reason. In a folder created by `paxos lab`, only `src` is searched.
-fn collect_paths(folder: &Path, depth: u8, paths: &mut Vec<(PathBuf, Option<&'static str>)>) -> io::Result<()> {
+/// Adds the files under `folder` to `paths`, descending at most `remaining_depth` levels. Anything that can't be read
+/// is added with the reason. In a folder created by `paxos lab`, only `src` is searched.
+fn collect_paths(
+    folder: &Path,
+    remaining_depth: u8,
+    paths: &mut Vec<(PathBuf, Option<&'static str>)>,
+) -> io::Result<()> {
     // A student may submit only part of their lab folder.
     let has_dir = |name: &str| folder.join(name).is_dir();
-    let is_from_lab = is_lab_folder(folder) || (has_dir("src") && (has_dir("judge") || has_dir("passed")));
+    let looks_like_lab_folder = is_lab_folder(folder) || (has_dir("src") && (has_dir("judge") || has_dir("passed")));
 
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
         let name = entry.file_name().to_string_lossy().into_owned();
         let path = entry.path();
-        let kind = entry.file_type()?;
+        let file_type = entry.file_type()?;
 
         // `CACHEDIR.TAG` identifies cargo's `target` directory.
         let is_ignored = name.starts_with('.') || IGNORED_NAMES.contains(&&*name) || path.join("CACHEDIR.TAG").exists();
-        if is_ignored || (is_from_lab && name != "src") {
+        if is_ignored || (looks_like_lab_folder && name != "src") {
             continue;
         }
 
-        let len_before = paths.len();
-        let problem = match kind {
-            _ if kind.is_file() => None,
-            _ if !kind.is_dir() => Some(SPECIAL_FILE_ERROR),
-            _ if depth == 0 => Some(TOO_DEEP_ERROR),
-            _ if collect_paths(&path, depth - 1, paths).is_err() => Some(UNREADABLE_ERROR),
-            _ if paths.len() == len_before => Some(EMPTY_FOLDER_ERROR),
-            _ => continue,
+        let problem = if file_type.is_file() {
+            None
+        } else if !file_type.is_dir() {
+            Some(SPECIAL_FILE_ERROR)
+        } else if remaining_depth == 0 {
+            Some(TOO_DEEP_ERROR)
+        } else {
+            let previous_count = paths.len();
+            match collect_paths(&path, remaining_depth - 1, paths) {
+                Err(_) => Some(UNREADABLE_ERROR),
+                Ok(()) if paths.len() == previous_count => Some(EMPTY_FOLDER_ERROR),
+                Ok(()) => continue,
+            }
         };
         paths.push((path, problem));
     }
@@ -123,9 +129,10 @@ pub(super) fn imported_lab(answer: &str) -> Option<&'static Lab> {
         import.rsplit_once("::").map(|(module, _)| format!("{module}::"))
     };
     let is_imported = |prefix: String| answer.lines().any(|line| line.starts_with(&prefix));
-    let mut labs = course::all_labs().iter().filter(|lab| import_prefix(lab).is_some_and(is_imported));
+    let mut matching_labs = course::all_labs().iter().filter(|lab| import_prefix(lab).is_some_and(is_imported));
 
-    labs.next().filter(|_| labs.next().is_none())
+    let first_match = matching_labs.next()?;
+    if matching_labs.next().is_none() { Some(first_match) } else { None }
 }
 
 // The reasons why an entry can't be graded. Each is meant to follow the entry's name.

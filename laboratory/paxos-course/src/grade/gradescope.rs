@@ -10,18 +10,18 @@ use crate::{capitalise, course::Lab, project::STAGES};
 /// `ungraded_messages` explains why any other files weren't graded.
 pub(super) fn build_results(labs: &[&Lab], grades: &[Grade], ungraded_messages: &[String]) -> Value {
     let mut tests = Vec::new();
-    let mut output = Vec::new();
+    let mut notes = Vec::new();
     for lab in labs {
-        let submitted = grades.iter().find(|grade| grade.fields["lab"] == lab.name);
-        let missing = json!({ "mistake": format!("the submission doesn't contain {}.rs", lab.name) });
-        let fields = submitted.map_or(&missing, |grade| &grade.fields);
-        let mut details = submitted.map_or("", |grade| &grade.details);
+        let grade_for_lab = grades.iter().find(|grade| grade.fields["lab"] == lab.name);
+        let missing_answer = json!({ "mistake": format!("the submission doesn't contain {}.rs", lab.name) });
+        let fields = grade_for_lab.map_or(&missing_answer, |grade| &grade.fields);
+        let mut details = grade_for_lab.map_or("", |grade| &grade.details);
 
         if let Some(note) = fields["note"].as_str() {
-            output.push(format!("{note}."));
+            notes.push(format!("{note}."));
         }
         if fields["copied"] == true {
-            output.push(format!("The answer to `{}` copies the solution.", lab.name));
+            notes.push(format!("The answer to `{}` copies the solution.", lab.name));
         }
 
         if !lab.is_project {
@@ -40,20 +40,21 @@ pub(super) fn build_results(labs: &[&Lab], grades: &[Grade], ungraded_messages: 
         }
     }
 
-    output.extend_from_slice(ungraded_messages);
+    notes.extend_from_slice(ungraded_messages);
     let seconds: f64 = grades.iter().filter_map(|grade| grade.fields["seconds"].as_f64()).sum();
     let score = tests.iter().filter(|test| test["score"] == 1).count();
-    json!({ "score": score, "execution_time": seconds.ceil() as u64, "output": output.join("\n"), "tests": tests })
+    json!({ "score": score, "execution_time": seconds.ceil() as u64, "output": notes.join("\n"), "tests": tests })
 }
 
 /// Builds the entry for one test, which passes if `mistake` is null.
-fn test_entry(number: &str, name: &str, grade: &Value, mistake: &Value, details: &str) -> Value {
-    let error = grade["compiler_error"].as_str().map(|error| format!("\n{error}")).unwrap_or_default();
+fn test_entry(number: &str, name: &str, grade_fields: &Value, mistake: &Value, details: &str) -> Value {
+    let compiler_error =
+        grade_fields["compiler_error"].as_str().map(|compiler_error| format!("\n{compiler_error}")).unwrap_or_default();
     let (score, status, output) = match mistake.as_str() {
         None => (1, "passed", "Passed.".to_owned()),
-        Some(mistake) => (0, "failed", format!("{}.{error}{details}", capitalise(mistake))),
+        Some(mistake) => (0, "failed", format!("{}.{compiler_error}{details}", capitalise(mistake))),
     };
-    let extra_data = json!({ "copied": grade["copied"], "suspicious": grade["suspicious"] });
+    let extra_data = json!({ "copied": grade_fields["copied"], "suspicious": grade_fields["suspicious"] });
     json!({
         "number": number, "name": name, "score": score, "max_score": 1, "status": status, "output": output,
         "extra_data": extra_data,

@@ -42,24 +42,22 @@ impl ParsedName {
         let (folder, file) = path.rsplit_once('/').unwrap_or(("", &path));
         let (stem, format) = split_extensions(file);
 
+        // Find the last place where a lab's name appears as a whole word. A digit may follow it, as in `vote2.rs`.
         let lowercase_stem = stem.to_ascii_lowercase();
-        let is_word = |start: usize, end: usize| {
+        let is_whole_word = |start: usize, end: usize| {
             !lowercase_stem[..start].ends_with(char::is_alphanumeric)
                 && !lowercase_stem[end..].starts_with(char::is_alphabetic)
         };
         let last_mention = |lab: &'static Lab| {
             let mut starts = lowercase_stem.rmatch_indices(lab.name).map(|(start, _)| start);
-            starts.find(|start| is_word(*start, start + lab.name.len())).map(|start| (start, lab))
+            starts.find(|start| is_whole_word(*start, start + lab.name.len())).map(|start| (start, lab))
         };
         let mention = course::all_labs().iter().filter_map(last_mention).max_by_key(|(start, _)| *start);
 
+        let folder_parts: Vec<&str> = folder.split('/').filter(|part| !["paxos-labs", "src"].contains(part)).collect();
         let trim_separators = |text: &str| text.trim_matches(['-', '_', ' ', '.']).to_owned();
         Self {
-            folder: folder
-                .split('/')
-                .filter(|part| !["paxos-labs", "src"].contains(part))
-                .collect::<Vec<_>>()
-                .join("/"),
+            folder: folder_parts.join("/"),
             lab: mention.map(|(_, lab)| lab),
             prefix: mention.map(|(start, _)| trim_separators(&stem[..start])).unwrap_or_default(),
             suffix: mention.map(|(start, lab)| trim_separators(&stem[start + lab.name.len()..])).unwrap_or_default(),
@@ -72,8 +70,11 @@ impl ParsedName {
     /// Returns the number that a browser, a platform or the student added to a repeated upload, or 0 for the first
     /// upload. Returns `None` if the lab's name is missing or is followed by words.
     pub(super) fn upload_number(&self) -> Option<u64> {
-        let number = self.suffix.trim_matches(['(', ')', '[', ']']).trim_start_matches(['v', 'V']);
-        self.lab.and(if self.suffix.is_empty() { Some(0) } else { number.parse().ok() })
+        self.lab?;
+        if self.suffix.is_empty() {
+            return Some(0);
+        }
+        self.suffix.trim_matches(['(', ')', '[', ']']).trim_start_matches(['v', 'V']).parse().ok()
     }
 }
 
@@ -86,25 +87,26 @@ pub(super) fn path_to_string(path: &Path) -> String {
 /// Splits a file name into its stem and format. An upload number stays in the stem even if it follows an extension, as
 /// in `vote.rs (1).txt`.
 fn split_extensions(file: &str) -> (String, Format) {
-    let mut parts = file.split('.');
+    let mut parts = file.split('.').peekable();
     let mut stem = parts.next().unwrap_or_default().to_owned();
     let mut format = Format::Text;
 
-    let mut parts = parts.peekable();
     while let Some(part) = parts.next() {
-        let (word, rest) =
-            part.split_at(part.find(|character: char| !character.is_ascii_alphanumeric()).unwrap_or(part.len()));
+        let word_end = part.find(|character: char| !character.is_ascii_alphanumeric()).unwrap_or(part.len());
+        let (word, rest) = part.split_at(word_end);
         let is_number = part.bytes().all(|byte| byte.is_ascii_digit());
+        let is_last = parts.peek().is_none();
+
         match word.to_ascii_lowercase().as_str() {
             // In `ada.lovelace-vote.rs`, the first dot doesn't start an extension.
-            _ if rest.contains(char::is_alphabetic) && parts.peek().is_some() => stem = format!("{stem}.{part}"),
+            _ if rest.contains(char::is_alphabetic) && !is_last => stem = format!("{stem}.{part}"),
             "rs" => {
                 stem += rest;
                 format = Format::Rust;
             }
             "txt" => stem += rest,
             extension if ARCHIVE_EXTENSIONS.contains(&extension) => format = Format::Archive,
-            _ if is_number || parts.peek().is_some() => stem = format!("{stem}.{part}"),
+            _ if is_number || !is_last => stem = format!("{stem}.{part}"),
             _ => format = Format::Other,
         }
     }

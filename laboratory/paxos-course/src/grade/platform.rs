@@ -12,27 +12,31 @@ use crate::course;
 /// Maps each path that follows a platform's naming scheme to its student. All `paths` must be inside `root`.
 pub(super) fn students_by_path<'a>(root: &Path, paths: impl Iterator<Item = &'a Path>) -> BTreeMap<PathBuf, String> {
     let relative_name = |path: &Path| path_to_string(path.strip_prefix(root).unwrap_or(path));
-    let paths: Vec<(&Path, String)> = paths.map(|path| (path, relative_name(path))).collect();
+    let named_paths: Vec<(&Path, String)> = paths.map(|path| (path, relative_name(path))).collect();
 
     // In a Canvas download, each of a student's files has a different name. If there are duplicates, the numbers must
     // mean something else, as in `cs_101_7_vote.rs`.
-    let mut seen = BTreeSet::new();
-    let is_canvas = paths.iter().filter_map(|(_, name)| parse_canvas_path(name)).all(|file| seen.insert(file));
+    let mut seen_files = BTreeSet::new();
+    let is_canvas =
+        named_paths.iter().filter_map(|(_, name)| parse_canvas_path(name)).all(|file| seen_files.insert(file));
 
-    let with_student = |(path, name): &(&Path, String)| {
-        let student = parse_moodle_path(name)
-            .or_else(|| parse_canvas_path(name).filter(|_| is_canvas).map(|(student, _)| student))?;
-        Some((path.to_path_buf(), student.to_owned()))
-    };
-    paths.iter().filter_map(with_student).collect()
+    let mut students = BTreeMap::new();
+    for (path, name) in &named_paths {
+        let canvas_student = parse_canvas_path(name).filter(|_| is_canvas).map(|(student, _)| student);
+        if let Some(student) = parse_moodle_path(name).or(canvas_student) {
+            students.insert(path.to_path_buf(), student.to_owned());
+        }
+    }
+    students
 }
 
 /// Extracts the student from a Moodle path such as `Ada_12_assignsubmission_file_/vote.rs`. The same prefix may also be
 /// part of the file name instead of a folder.
 fn parse_moodle_path(path: &str) -> Option<&str> {
-    let end = path.find(MOODLE_MARKER)? + MOODLE_MARKER.len();
-    let is_folder = path[end..].starts_with("_/") || &path[end..] == "_";
-    Some(&path[..end + usize::from(is_folder)])
+    let marker_end = path.find(MOODLE_MARKER)? + MOODLE_MARKER.len();
+    // A folder's name has one more underscore, which becomes part of the student's name.
+    let is_folder = path[marker_end..].starts_with("_/") || &path[marker_end..] == "_";
+    Some(&path[..marker_end + usize::from(is_folder)])
 }
 
 /// Extracts the student and the original file name from a Canvas name such as `ada_12_345_vote.rs` or
@@ -47,7 +51,13 @@ fn parse_canvas_path(path: &str) -> Option<(&str, &str)> {
     let has_numeric_ids = [user_id, file_id].iter().all(|id| id.parse::<u64>().is_ok());
     // Canvas puts the student's name first, so `ada/vote_1_2_old.rs` isn't a Canvas name.
     let starts_with_lab = course::all_labs().iter().any(|lab| file.starts_with(&format!("{}_", lab.name)));
-    (has_numeric_ids && !starts_with_lab).then(|| (&path[..path.len() - rest.len() - 1], original_name))
+    if !has_numeric_ids || starts_with_lab {
+        return None;
+    }
+
+    // The student is everything before the underscore that precedes the file's ID.
+    let student = &path[..path.len() - rest.len() - 1];
+    Some((student, original_name))
 }
 
 const MOODLE_MARKER: &str = "_assignsubmission_file";

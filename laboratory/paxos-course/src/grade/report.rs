@@ -19,15 +19,16 @@ pub(super) fn format_grade(grade: &Value) -> String {
 
     let result = if grade["passed"] == true { "passed".to_owned() } else { sanitise(&grade["mistake"]) };
     let known_mistake = optional_field("known_mistake", " (", ")");
-    let error = optional_field("compiler_error", ": ", "");
+    let compiler_error = optional_field("compiler_error", ": ", "");
     let copied = if grade["copied"] == true { ", a copy of the solution" } else { "" };
     let student = sanitise(&grade["student"]);
     let lab = sanitise(&grade["lab"]);
-    let run = optional_field("run", "\n    run: ", "");
-    let footer = optional_field("note", "\n    ", "") + &run;
+    let run_line = optional_field("run", "\n    run: ", "");
+    let footer = optional_field("note", "\n    ", "") + &run_line;
 
+    // Only a graded answer to lab 13 has points, which are listed by stage.
     let Some(stages) = grade["stages"].as_array().filter(|_| grade["points"].is_number()) else {
-        return format!("{student:<20} {lab:<8} {result}{known_mistake}{error}{copied}{footer}");
+        return format!("{student:<20} {lab:<8} {result}{known_mistake}{compiler_error}{copied}{footer}");
     };
 
     let format_stage = |stage: &Value| {
@@ -38,37 +39,43 @@ pub(super) fn format_grade(grade: &Value) -> String {
     let stage_lines = stages.iter().map(format_stage).collect::<String>();
     let suspicious_words = optional_field("suspicious", ", check its use of: ", "");
     format!(
-        "{student:<20} {lab:<8} {points} of {} points{error}{copied}{suspicious_words}{stage_lines}{footer}",
+        "{student:<20} {lab:<8} {points} of {} points{compiler_error}{copied}{suspicious_words}{stage_lines}{footer}",
         stages.len()
     )
 }
 
 /// Summarises each student's grades: how many labs they passed, and which labs are missing or couldn't be graded.
 pub(super) fn summarise_students(grades: &[Value]) -> Vec<Value> {
-    let names: BTreeSet<&str> = grades.iter().filter_map(|grade| grade["student"].as_str()).collect();
+    let student_names: BTreeSet<&str> = grades.iter().filter_map(|grade| grade["student"].as_str()).collect();
 
     // The project may be optional, so it counts as missing only if most students have submitted it.
     let project = course::project_lab().name;
     let has_project = |name: &str| grades.iter().any(|grade| grade["student"] == name && grade["lab"] == project);
-    let is_project_required = 2 * names.iter().filter(|name| has_project(name)).count() > names.len();
-    let assigned = assigned_labs(grades);
+    let project_count = student_names.iter().filter(|name| has_project(name)).count();
+    let is_project_required = 2 * project_count > student_names.len();
+    let assigned_lab_names = assigned_labs(grades);
 
     let summarise = |name| {
         let grades_for = |lab: &str| -> Vec<&Value> {
             grades.iter().filter(|grade| grade["student"] == name && grade["lab"] == lab).collect()
         };
         let is_due = |lab: &&str| {
-            (assigned.contains(lab) && (*lab != project || is_project_required)) || !grades_for(lab).is_empty()
+            (assigned_lab_names.contains(lab) && (*lab != project || is_project_required))
+                || !grades_for(lab).is_empty()
         };
-        let labs: Vec<&str> = course::all_labs().iter().map(|lab| lab.name).filter(is_due).collect();
+        let due_labs: Vec<&str> = course::all_labs().iter().map(|lab| lab.name).filter(is_due).collect();
 
-        let passed = labs.iter().filter(|lab| grades_for(lab).iter().any(|grade| grade["passed"] == true)).count();
-        let missing: Vec<_> = labs.iter().filter(|lab| grades_for(lab).is_empty()).collect();
+        let passed_count =
+            due_labs.iter().filter(|lab| grades_for(lab).iter().any(|grade| grade["passed"] == true)).count();
+        let missing: Vec<_> = due_labs.iter().filter(|lab| grades_for(lab).is_empty()).collect();
         let not_graded: Vec<_> =
-            labs.iter().filter(|lab| grades_for(lab).iter().any(|grade| grade["judged"] == false)).collect();
-        json!({ "student": name, "passed": passed, "of": labs.len(), "missing": missing, "not_judged": not_graded })
+            due_labs.iter().filter(|lab| grades_for(lab).iter().any(|grade| grade["judged"] == false)).collect();
+
+        json!({
+            "student": name, "passed": passed_count, "of": due_labs.len(), "missing": missing, "not_judged": not_graded,
+        })
     };
-    names.into_iter().map(summarise).collect()
+    student_names.into_iter().map(summarise).collect()
 }
 
 /// Formats one entry from [`summarise_students`] as readable text.
@@ -86,8 +93,11 @@ pub(super) fn format_summary(student: &Value) -> String {
 fn assigned_labs(grades: &[Value]) -> Vec<&'static str> {
     // Ignore ungraded files, so that a name such as `Tom Read.zip` doesn't assign the lab `read` to the whole class.
     let is_answered = |lab: &Lab| grades.iter().any(|grade| grade["lab"] == lab.name && grade["judged"] != false);
-    let has_first_six = course::all_labs().iter().any(|lab| lab.number <= 6 && is_answered(lab));
-    let is_assigned = |lab: &&Lab| if lab.number <= 6 { has_first_six } else { is_answered(lab) };
+
+    let is_block_assigned =
+        course::all_labs().iter().any(|lab| lab.number <= LAST_SINGLE_DECREE_LAB && is_answered(lab));
+    let is_assigned =
+        |lab: &&Lab| if lab.number <= LAST_SINGLE_DECREE_LAB { is_block_assigned } else { is_answered(lab) };
     course::all_labs().iter().filter(is_assigned).map(|lab| lab.name).collect()
 }
 
@@ -110,11 +120,15 @@ pub(super) fn format_csv(mut grades: Vec<Value>, students: &[Value], ungraded_me
 
     let stage_columns: String = stages.clone().map(|stage| format!(",stage_{}", stage + 1)).collect();
     let mut lines = vec![format!("{}{stage_columns},{}", columns.join(","), TRAILING_COLUMNS.join(","))];
+
     for student in students {
-        let missing = student["missing"].as_array().into_iter().flatten();
-        grades.extend(missing.map(|lab| {
-            json!({ "student": student["student"], "lab": lab, "passed": false, "mistake": "there is no answer" })
-        }));
+        let missing_labs = student["missing"].as_array().into_iter().flatten();
+        for lab in missing_labs {
+            grades.push(
+                json!({ "student": student["student"], "lab": lab, "passed": false, "mistake": "there is no answer" }),
+            );
+        }
+
         for grade in grades.iter_mut().filter(|grade| grade["student"] == student["student"]) {
             grade["passed_labs"] = json!(format!("{} of {}", student["passed"], student["of"]));
             lines.push(format_row(grade));
@@ -137,6 +151,8 @@ fn csv_cell(value: &Value) -> String {
 fn sanitise(text: &Value) -> String {
     text.as_str().unwrap_or_default().replace(char::is_control, " ")
 }
+
+const LAST_SINGLE_DECREE_LAB: u8 = 6;
 
 /// The fields of a grade that make up the first CSV columns.
 const LEADING_COLUMNS: [&str; 9] =
@@ -172,11 +188,8 @@ mod tests {
     fn project_points_follow_the_leading_columns() {
         let mut grade = json!({ "student": "ada", "lab": "project", "passed": false });
         project::add_points(&mut grade, &[String::new(), String::new()], "a mistake");
-        assert!(
-            format_grade(&grade).contains("2 of 5 points\n    1 agree        passed\n"),
-            "{}",
-            format_grade(&grade)
-        );
+        let text = format_grade(&grade);
+        assert!(text.contains("2 of 5 points\n    1 agree        passed\n"), "{text}");
 
         let grades = vec![grade];
         let csv = format_csv(grades.clone(), &summarise_students(&grades), &[]);
@@ -197,10 +210,10 @@ mod tests {
     #[test]
     fn an_ungraded_file_adds_a_lab_only_for_its_student() {
         let submissions = [("ada", "slots", true), ("tom", "read", false)];
-        let students = summarise_students(
-            &submissions
-                .map(|(student, lab, was_graded)| json!({ "student": student, "lab": lab, "judged": was_graded })),
-        );
+        let grades = submissions
+            .map(|(student, lab, was_graded)| json!({ "student": student, "lab": lab, "judged": was_graded }));
+        let students = summarise_students(&grades);
+
         assert_eq!([&students[0]["missing"], &students[1]["not_judged"]], [&json!([]), &json!(["read"])]);
     }
 
@@ -225,11 +238,8 @@ mod tests {
         assert!(format_grade(&grade).ends_with("project  why"), "{}", format_grade(&grade));
 
         let students = summarise_students(&[grade.clone()]);
-        assert!(
-            format_summary(&students[0]).ends_with("0 of 1, not graded: project"),
-            "{}",
-            format_summary(&students[0])
-        );
+        let summary = format_summary(&students[0]);
+        assert!(summary.ends_with("0 of 1, not graded: project"), "{summary}");
 
         let csv = format_csv(vec![grade], &students, &[]);
         assert!(csv.contains(",points,stage_1,"), "{csv}");

@@ -27,7 +27,7 @@ fn by_exact_name(context: &Context<'_>) -> Option<String> {
 }
 
 /// Attributes `ada/old/notes.rs` to `ada` if she is already known. If her folder also contains other students, this
-/// rule matches only plain uploads such as `ada/vote (2).rs`.
+/// rule matches only plain uploads, whose name is just a lab and perhaps a number, such as `ada/vote (2).rs`.
 fn by_known_student_folder(context: &Context<'_>) -> Option<String> {
     let name = &context.entry.name;
     let is_plain_upload = name.upload_number().is_some() && name.prefix.is_empty();
@@ -51,9 +51,9 @@ fn by_prefix(context: &Context<'_>) -> Option<String> {
     }
 
     let candidate = context.qualified_name(&name.prefix);
-    if let Some(student) =
-        context.known_students.iter().find(|student| student.to_lowercase() == candidate.to_lowercase())
-    {
+    let known_student =
+        context.known_students.iter().find(|student| student.to_lowercase() == candidate.to_lowercase());
+    if let Some(student) = known_student {
         return Some((*student).to_owned());
     }
     Some(if context.has_similar_entry { context.qualified_name(&name.stem) } else { candidate })
@@ -94,10 +94,10 @@ impl Context<'_> {
 }
 
 /// Whether two entries' paths differ only in the words after the lab's name.
-pub(super) fn differ_only_in_suffix(a: &Entry, b: &Entry) -> bool {
+pub(super) fn differ_only_in_suffix(first: &Entry, second: &Entry) -> bool {
     let lab_number = |entry: &Entry| entry.lab.filter(|_| entry.has_word_suffix()).map(|lab| lab.number);
-    let has_same_start = a.name.folder == b.name.folder && a.name.prefix == b.name.prefix;
-    lab_number(a).is_some() && lab_number(a) == lab_number(b) && has_same_start
+    let has_same_start = first.name.folder == second.name.folder && first.name.prefix == second.name.prefix;
+    lab_number(first).is_some() && lab_number(first) == lab_number(second) && has_same_start
 }
 
 fn is_inside(path: &str, folder: &str) -> bool {

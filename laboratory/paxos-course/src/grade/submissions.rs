@@ -108,10 +108,14 @@ pub(super) fn scan_folder(folder: &Path, has_one_student: bool) -> io::Result<Sc
         let known_students: Vec<&str> = entries_by_student.keys().map(String::as_str).collect();
         let has_similar_entry =
             entries.iter().any(|other| other.path != entry.path && differ_only_in_suffix(entry, other));
-        let known_owner = if has_one_student { Some(String::new()) } else { platform_students.remove(&entry.path) };
-        match known_owner
-            .or_else(|| identify_student(&Context { entry, known_students: &known_students, has_similar_entry }))
-        {
+        let context = Context { entry, known_students: &known_students, has_similar_entry };
+
+        let submitter = if has_one_student {
+            Some(String::new())
+        } else {
+            platform_students.remove(&entry.path).or_else(|| identify_student(&context))
+        };
+        match submitter {
             Some(student) => entries_by_student.entry(student).or_default().push(entry),
             None => scan.ungraded_files.push(UngradedFile::from_entry(entry)),
         }
@@ -140,8 +144,8 @@ impl Scan {
     /// Adds a submission for each lab that the student has files for. If none of the files matches a lab, adds a single
     /// submission without a lab.
     fn add_student(&mut self, student: &str, entries: &[&Entry]) {
-        let entries_for = |number: Option<u8>| -> Vec<&Entry> {
-            entries.iter().copied().filter(|entry| entry.lab.map(|lab| lab.number) == number).collect()
+        let entries_for = |lab_number: Option<u8>| -> Vec<&Entry> {
+            entries.iter().copied().filter(|entry| entry.lab.map(|lab| lab.number) == lab_number).collect()
         };
         for lab in course::all_labs() {
             self.submissions.extend(Submission::from_entries(student, &entries_for(Some(lab.number))));
@@ -166,12 +170,14 @@ impl Submission {
         let file = best.path.display();
         let text = read_best_answer(best, &others).map_err(|reason| format!("{file} {reason}"));
 
-        let note = match (text.is_ok(), others.is_empty()) {
-            (true, true) => (!best.name.is_exact).then(|| format!("{file} was used")),
-            (true, false) => Some(format!("{file} was used instead of {}", join_paths(&others))),
-            (false, true) => None,
-            (false, false) => {
-                Some(format!("also submitted: {}", join_paths(&others[..others.len().min(MAX_LISTED_FILES)])))
+        let note = match &text {
+            Ok(_) if others.is_empty() && best.name.is_exact => None,
+            Ok(_) if others.is_empty() => Some(format!("{file} was used")),
+            Ok(_) => Some(format!("{file} was used instead of {}", join_paths(&others))),
+            Err(_) if others.is_empty() => None,
+            Err(_) => {
+                let listed_entries = &others[..others.len().min(MAX_LISTED_FILES)];
+                Some(format!("also submitted: {}", join_paths(listed_entries)))
             }
         };
         Some(Self { student: student.to_owned(), lab: best.lab, file: best.path.clone(), text, note })
@@ -195,6 +201,7 @@ fn read_best_answer(best: &Entry, others: &[&Entry]) -> Result<String, String> {
         Preference::of(other) == Preference::of(best) && read_source(&other.path).ok().as_ref() != text.as_ref().ok()
     };
     let conflicts: Vec<&Entry> = others.iter().copied().filter(is_conflicting).collect();
+
     if conflicts.is_empty() {
         return text;
     }
@@ -241,6 +248,7 @@ mod tests {
                 submission.text.clone().map_or_else(|reason| reason, |_| submission.file.display().to_string());
             format!("{}, {}: {result}", submission.student, submission.lab.map_or("no lab", |lab| lab.name))
         });
+
         let ungraded_files =
             scan.ungraded_files.iter().map(|ungraded| format!("{} {}", ungraded.file.display(), ungraded.reason));
         let root = format!("{}/", temp_dir.path().display()).replace('\\', "/");

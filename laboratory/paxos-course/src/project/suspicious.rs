@@ -13,8 +13,10 @@ pub(crate) fn suspicious_words(answer: &str) -> Option<String> {
     let mut is_in_import = false;
 
     for (position, token) in tokens.iter().enumerate() {
-        let (before, after) = (&tokens[..position], &tokens[position + 1..]);
+        let before = &tokens[..position];
+        let after = &tokens[position + 1..];
         is_in_import = *token == "use" || (is_in_import && *token != ";");
+
         let is_suspicious = match *token {
             // The `'static` lifetime is harmless.
             "static" => !before.ends_with(&["'"]),
@@ -38,15 +40,20 @@ pub(crate) fn suspicious_words(answer: &str) -> Option<String> {
 /// because it may be inside a string.
 fn tokenise(answer: &str) -> Vec<&str> {
     let is_separator = |character: char| !character.is_alphanumeric() && character != '_';
-    let code = answer.lines().map(|line| match line.split_once("//") {
+    let code_lines = answer.lines().map(|line| match line.split_once("//") {
         Some((before_comment, _)) if !before_comment.contains('"') => before_comment,
         _ => line,
     });
 
     // Cut after each separator, and then split the separator off the word before it.
-    let parts = code.flat_map(|line| line.split_inclusive(is_separator));
-    let tokens = parts.flat_map(|part| <[&str; 2]>::from(part.split_at(part.trim_end_matches(is_separator).len())));
-    tokens.filter(|token| !token.trim().is_empty()).collect()
+    let mut tokens = Vec::new();
+    for part in code_lines.flat_map(|line| line.split_inclusive(is_separator)) {
+        let word = part.trim_end_matches(is_separator);
+        let separator = &part[word.len()..];
+        tokens.extend([word, separator]);
+    }
+    tokens.retain(|token| !token.trim().is_empty());
+    tokens
 }
 
 /// The standard library modules and macros through which a node could reach the outside world.

@@ -27,7 +27,7 @@ use crate::{
 
 /// Builds a program and returns the path of its executable, or a verdict if the answer doesn't compile.
 pub(crate) fn build(program: &Program) -> anyhow::Result<Result<PathBuf, Verdict>> {
-    let Program { package_dir, lab_name, kind, is_submission, stop, .. } = program;
+    let Program { package_dir, kind, is_submission, stop, .. } = program;
     let (target_dir, features, first_build_message) = program.build_settings();
     let (binary, library) = match kind {
         ProgramKind::Node => ("node", "paxos_lab_node"),
@@ -44,26 +44,7 @@ pub(crate) fn build(program: &Program) -> anyhow::Result<Result<PathBuf, Verdict
         on_stderr(first_build_message);
     }
 
-    let mut command = cargo_command(program, "rustc");
-    command.args(["--release", "--offline", "--locked", "--bin", binary, "--target-dir", target_dir]);
-    command.args(["--no-default-features", "--features", features]);
-    // Cargo lists what it has built as JSON on standard output. Students get the errors as ordinary text.
-    command.arg(if *is_submission { "--message-format=json" } else { "--message-format=json-render-diagnostics" });
-    command.args((!is_first_build).then_some("--quiet")).stdin(Stdio::null()).stdout(Stdio::piped());
-    // With overflow checks, a subtraction such as `slot - alpha` panics with its line number instead of wrapping
-    // around.
-    command
-        .args(["--", "-Coverflow-checks=on"])
-        .args(lab_name.map(|name| format!("--remap-path-prefix={ANSWER_COPY_PATH}=src/{name}.rs")));
-    if *kind == ProgramKind::Replay {
-        command.args(["-Copt-level=0", "-Cdebuginfo=2", "-Cstrip=none"]);
-    }
-    if *is_submission {
-        command.stderr(Stdio::null());
-        use_new_process_group(&mut command);
-    }
-
-    let mut child = command.spawn().context(NO_CARGO_ERROR)?;
+    let mut child = rustc_command(program, binary, is_first_build).spawn().context(NO_CARGO_ERROR)?;
     let stdout = capture_output(child.stdout.take());
     let timeout = if *is_submission { SUBMISSION_BUILD_TIMEOUT } else { FULL_BUILD_TIMEOUT };
     let Some(status) = wait_or_kill(&mut child, timeout, stop)? else {
@@ -90,11 +71,44 @@ pub(crate) fn build(program: &Program) -> anyhow::Result<Result<PathBuf, Verdict
     built_executable(&messages).map(Ok).context("cargo did not report the path of the program that it built")
 }
 
+/// Returns the `cargo rustc` command that compiles `binary`. Cargo shows its progress only during the first build.
+fn rustc_command(program: &Program, binary: &str, is_first_build: bool) -> Command {
+    let Program { lab_name, kind, is_submission, .. } = program;
+    let (target_dir, features, _) = program.build_settings();
+
+    let mut command = cargo_command(program, "rustc");
+    command.args(["--release", "--offline", "--locked", "--bin", binary, "--target-dir", target_dir]);
+    command.args(["--no-default-features", "--features", features]);
+    // Cargo lists what it has built as JSON on standard output. Students get the errors as ordinary text.
+    command.arg(if *is_submission { "--message-format=json" } else { "--message-format=json-render-diagnostics" });
+    if !is_first_build {
+        command.arg("--quiet");
+    }
+
+    // With overflow checks, a subtraction such as `slot - alpha` panics with its line number instead of wrapping.
+    command.args(["--", "-Coverflow-checks=on"]);
+    if let Some(name) = lab_name {
+        command.arg(format!("--remap-path-prefix={ANSWER_COPY_PATH}=src/{name}.rs"));
+    }
+    if *kind == ProgramKind::Replay {
+        command.args(["-Copt-level=0", "-Cdebuginfo=2", "-Cstrip=none"]);
+    }
+
+    command.stdin(Stdio::null()).stdout(Stdio::piped());
+    if *is_submission {
+        command.stderr(Stdio::null());
+        use_new_process_group(&mut command);
+    }
+    command
+}
+
 /// Extracts the first compiler error and its line number from cargo's JSON messages. Skips errors that have no source
 /// location, such as linker and disk errors.
 pub(super) fn first_compiler_error(messages: &str) -> Option<String> {
     let parse_message = |line| Some(serde_json::from_str::<Value>(line).ok()?["message"].take());
-    messages.lines().filter_map(parse_message).filter(|message| message["level"] == "error").find_map(|error| {
+    let mut errors = messages.lines().filter_map(parse_message).filter(|message| message["level"] == "error");
+
+    errors.find_map(|error| {
         let span = error["spans"].as_array()?.iter().find(|span| span["is_primary"] == true)?;
         let text = error["message"].as_str()?;
         // If the answer lacks a function, the error is in the grader's code, and its line number would be misleading.
@@ -109,8 +123,8 @@ pub(super) fn first_compiler_error(messages: &str) -> Option<String> {
 /// are environment variables, which take precedence over cargo's configuration files.
 fn cargo_command(program: &Program, subcommand: &str) -> Command {
     let mut cargo = cargo();
-    let names = env::vars_os().filter_map(|(name, _)| name.into_string().ok());
-    for name in names.filter(|name| name.starts_with("CARGO_PROFILE_")) {
+    let variable_names = env::vars_os().filter_map(|(name, _)| name.into_string().ok());
+    for name in variable_names.filter(|name| name.starts_with("CARGO_PROFILE_")) {
         cargo.env_remove(name);
     }
 
@@ -127,10 +141,10 @@ fn cargo_command(program: &Program, subcommand: &str) -> Command {
         cargo.env("CARGO_PROFILE_RELEASE_OPT_LEVEL", "1");
     }
 
-    cargo
-        .arg(subcommand)
-        .args(HOST_TARGET.iter().flat_map(|host| ["--target", host]))
-        .current_dir(&program.package_dir);
+    cargo.arg(subcommand).current_dir(&program.package_dir);
+    if let Some(host) = HOST_TARGET.as_deref() {
+        cargo.args(["--target", host]);
+    }
     cargo
 }
 
@@ -150,7 +164,8 @@ fn fetch_dependencies(program: &Program, features: &str) -> anyhow::Result<()> {
         command.args(options).stdout(Stdio::null()).stderr(stderr).status().context(NO_CARGO_ERROR)
     };
 
-    if !run_cargo_tree(&["--offline"], Stdio::null())?.success() && !run_cargo_tree(&[], Stdio::inherit())?.success() {
+    let is_cached = run_cargo_tree(&["--offline"], Stdio::null())?.success();
+    if !is_cached && !run_cargo_tree(&[], Stdio::inherit())?.success() {
         bail!(
             "cannot fetch the crates that the lab needs. See cargo's errors above, and check your network connection"
         );
@@ -182,6 +197,7 @@ fn clean_if_sources_changed(program: &Program, target_dir: &str) -> anyhow::Resu
     remove_files(std::slice::from_ref(&hash_file))?;
     // Recent versions of cargo clean only directories that contain this file, but don't add it to an existing one.
     write_file(&hash_file.with_file_name("CACHEDIR.TAG"), "Signature: 8a477f597d28d172789f06886806bc55\n")?;
+
     let mut command = cargo_command(program, "clean");
     command.args(["--release", "--offline", "--package", package_name, "--target-dir", target_dir]);
     let output = command.output().context(NO_CARGO_ERROR)?;

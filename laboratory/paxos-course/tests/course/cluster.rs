@@ -17,11 +17,15 @@ use crate::{
     transcript::follow_in,
 };
 
+/// Runs the commands in `tests/transcripts/cluster.txt` and checks their output.
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn the_solutions_pass_and_incorrect_rules_fail() {
     let temp_dir = tempfile::tempdir().expect("a folder");
-    follow_in(temp_dir.path(), "cluster", &[("CARGO", &install_fake_cargo(temp_dir.path()))]);
+    let fake_cargo = install_fake_cargo(temp_dir.path());
+
+    follow_in(temp_dir.path(), "cluster", &[("CARGO", &fake_cargo)]);
+
     assert_eq!(processes_of(temp_dir.path()), [""; 0]);
 }
 
@@ -32,14 +36,15 @@ fn no_node_outlives_the_command() {
     let mut command = paxos("lab cluster --solutions --patience 600");
     command.current_dir(&temp_dir).env("CARGO", install_fake_cargo(temp_dir.path())).env("RULES", "endless");
 
-    for (signal, code) in [("INT", Some(4)), ("KILL", None)] {
+    // The command handles SIGINT and exits with code 4. After SIGKILL, it has no exit code.
+    for (signal, expected_code) in [("INT", Some(4)), ("KILL", None)] {
         let mut cluster = Guard::spawn(&mut command);
         let node_count = || processes_of(&temp_dir.path().join("node")).len();
         while !cluster.line().expect("the nodes start").starts_with("n3 starts") {}
         eventually("three nodes run", || node_count() == 3);
 
         cluster.signal(signal);
-        assert_eq!(cluster.exit_code(), code);
+        assert_eq!(cluster.exit_code(), expected_code);
         eventually("the nodes end", || node_count() == 0);
     }
 }

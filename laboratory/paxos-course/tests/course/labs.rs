@@ -1,5 +1,6 @@
 //! An end-to-end test of `paxos lab`, from starting the first lab to grading a class. It builds the grader from the
-//! embedded source files, which also checks that none are missing.
+//! embedded source files, which also checks that none are missing. Most steps are transcripts: files in
+//! `tests/transcripts` that list commands and their expected output.
 
 use std::{
     env,
@@ -32,6 +33,7 @@ fn a_student_passes_a_lab_and_a_teacher_grades_it() {
         ("CARGO_HOME", student_home),
         ("USUAL_HOME", default_home),
     ];
+
     let run_transcript = |name| follow_in(temp_dir.path(), name, &variables);
 
     run_transcript("lab_begin");
@@ -145,8 +147,8 @@ fn check_cluster_with_real_build(dir: &Path) {
 fn check_page_uses_student_rule(dir: &Path) {
     let server = Guard::spawn(&mut student_command(dir, "lab play --json"));
     let line = server.line_within(Duration::from_secs(1800)).expect("the address");
-    let url: Value = serde_json::from_str(&line).expect("JSON");
-    let address = url["url"].as_str().expect("an address").trim_start_matches("http://").trim_end_matches('/');
+    let server_info: Value = serde_json::from_str(&line).expect("JSON");
+    let address = server_info["url"].as_str().expect("an address").trim_start_matches("http://").trim_end_matches('/');
 
     let post = |request: Value| -> Value {
         let body = request.to_string();
@@ -160,16 +162,15 @@ fn check_page_uses_student_rule(dir: &Path) {
             .write_all((header + &body).as_bytes())
             .and_then(|()| stream.read_to_string(&mut response))
             .expect("an answer");
-        serde_json::from_str(response.split_once("\r\n\r\n").expect("a body").1).expect("JSON")
+
+        let (_, response_body) = response.split_once("\r\n\r\n").expect("a body");
+        serde_json::from_str(response_body).expect("JSON")
     };
 
     let initial_state = post(json!("start"));
     let final_state = post(json!({ "show": { "script": initial_state["script"], "at": null, "held": [] } }));
-    let agreement = final_state["view"]["invariants"]
-        .as_array()
-        .expect("a list")
-        .iter()
-        .find(|invariant| invariant["name"] == "Agreement");
+    let invariants = final_state["view"]["invariants"].as_array().expect("a list");
+    let agreement = invariants.iter().find(|invariant| invariant["name"] == "Agreement");
     assert!(agreement.is_some_and(|invariant| invariant["broken_by"].is_number()), "{final_state}");
     assert!(initial_state["script"].as_str().is_some_and(|script| !script.contains("mutant")), "{initial_state}");
 

@@ -8,7 +8,7 @@ use super::{LogMessage, Node};
 use crate::{Effects, Message, Record, Vote};
 
 impl Node {
-    pub(super) fn on_prepare(&mut self, from: NodeId, ballot: Ballot, first: Slot, out: &mut Effects) {
+    pub(super) fn on_prepare(&mut self, from: NodeId, ballot: Ballot, first_slot: Slot, out: &mut Effects) {
         if Some(ballot) < self.implicit_promise {
             return self.refuse(from, out);
         }
@@ -17,8 +17,8 @@ impl Node {
         // promise.
         let votes_if_retransmitted =
             || (self.promised == Some(ballot)).then(|| self.log.votes.clone().into_iter().collect());
-        let Some(mut votes) = (self.rules.0.prepare)(&mut self.acceptor, ballot, first).or_else(votes_if_retransmitted)
-        else {
+        let reported_votes = (self.rules.0.prepare)(&mut self.acceptor_state, ballot, first_slot);
+        let Some(mut votes) = reported_votes.or_else(votes_if_retransmitted) else {
             return self.refuse(from, out);
         };
         self.promise(ballot, out);
@@ -26,13 +26,14 @@ impl Node {
         // A correct rule may report more votes than the leader needs. If it reports several in one slot, the map keeps
         // the last one, which has the highest ballot after sorting.
         votes.sort_by_key(|(_, vote)| vote.ballot);
-        let votes = votes.into_iter().filter(|(slot, _)| *slot >= first).collect();
+        let votes = votes.into_iter().filter(|(slot, _)| *slot >= first_slot).collect();
         out.send_after_sync(NodeSet::only(from), Message::Log(LogMessage::Promise { ballot, votes }));
     }
 
     pub(super) fn on_accept(&mut self, from: NodeId, slot: Slot, vote: Vote, out: &mut Effects) {
         let ballot = vote.ballot;
-        if Some(ballot) < self.implicit_promise || !(self.rules.0.accept)(&mut self.acceptor, slot, vote.clone()) {
+        if Some(ballot) < self.implicit_promise || !(self.rules.0.accept)(&mut self.acceptor_state, slot, vote.clone())
+        {
             return self.refuse(from, out);
         }
 
@@ -55,11 +56,11 @@ impl Node {
     /// `Refused`.
     pub(super) fn follow_or_refuse(&mut self, from: NodeId, ballot: Ballot, out: &mut Effects) -> bool {
         self.promise_implicitly(ballot, out);
-        let follows = self.promised == Some(ballot);
-        if !follows {
+        let is_following = self.promised == Some(ballot);
+        if !is_following {
             self.refuse(from, out);
         }
-        follows
+        is_following
     }
 
     /// Promises a ballot without consulting the lab 7 rules, which only handle `Prepare` and `Accept`.

@@ -7,20 +7,24 @@ use super::{LogMessage, LogOutput, Node};
 use crate::{Command, Effects, Entry, Message, Output, Record};
 
 impl Node {
+    /// Learns what the leader's heartbeat shows to be chosen, and requests the values that are missing.
     pub(super) fn on_heartbeat(&mut self, from: NodeId, ballot: Ballot, chosen_below: Slot, out: &mut Effects) {
-        if self.follow_or_refuse(from, ballot, out) {
-            let slots_to_fetch = (self.rules.0.on_mark)(&mut self.log, ballot, chosen_below);
-            self.deliver(out);
-
-            let missing = slots_to_fetch.into_iter().min().unwrap_or(chosen_below).max(self.delivered);
-            out.send(NodeSet::only(from), Message::Log(LogMessage::Alive { missing }));
-            out.set_timer(Timer::Election);
+        if !self.follow_or_refuse(from, ballot, out) {
+            return;
         }
+
+        let slots_to_fetch = (self.rules.0.on_mark)(&mut self.log, ballot, chosen_below);
+        self.deliver(out);
+
+        // The leader will send the values from this slot on.
+        let first_missing = slots_to_fetch.into_iter().min().unwrap_or(chosen_below).max(self.delivered_below);
+        out.send(NodeSet::only(from), Message::Log(LogMessage::Alive { missing: first_missing }));
+        out.set_timer(Timer::Election);
     }
 
-    /// Sends a follower all learned values from slot `missing` on.
-    pub(super) fn on_alive(&self, from: NodeId, missing: Slot, out: &mut Effects) {
-        for (&slot, value) in self.log.chosen.range(missing..) {
+    /// Sends a follower all learned values from slot `first_missing` on.
+    pub(super) fn on_alive(&self, from: NodeId, first_missing: Slot, out: &mut Effects) {
+        for (&slot, value) in self.log.chosen.range(first_missing..) {
             out.send(NodeSet::only(from), Message::Log(LogMessage::Learn { slot, value: value.clone() }));
         }
     }
@@ -30,11 +34,11 @@ impl Node {
         // A correct rule needs at most one call per slot. The loop is bounded because a buggy rule may never return
         // `None`.
         for _ in 0..=self.log.chosen.len() {
-            let previous_next = self.log.next;
+            let previous_next_slot = self.log.next;
             match (self.rules.0.next_command)(&mut self.log) {
                 Some((slot, command)) => self.execute(slot, command, out),
-                None if self.log.next == previous_next => break,
-                None => {}
+                None if self.log.next == previous_next_slot => break,
+                None => {} // the rule advanced without returning a command
             }
         }
         self.deliver_no_ops(out);
@@ -47,16 +51,16 @@ impl Node {
     /// Reports the no-ops that come next in the log. The rule only returns commands, but the checkers must see every
     /// slot.
     fn deliver_no_ops(&mut self, out: &mut Effects) {
-        while self.log.chosen.get(&self.delivered) == Some(&Entry::Noop) {
-            out.emit(Output::Log(LogOutput::Chosen { slot: self.delivered, value: Entry::Noop }));
-            self.delivered = self.delivered.next();
+        while self.log.chosen.get(&self.delivered_below) == Some(&Entry::Noop) {
+            out.emit(Output::Log(LogOutput::Chosen { slot: self.delivered_below, value: Entry::Noop }));
+            self.delivered_below = self.delivered_below.next();
         }
     }
 
     fn execute(&mut self, slot: Slot, command: Command, out: &mut Effects) {
         self.deliver_no_ops(out);
         out.emit(Output::Log(LogOutput::Chosen { slot, value: Entry::Command(command) }));
-        self.delivered = self.delivered.max(slot.next());
+        self.delivered_below = self.delivered_below.max(slot.next());
 
         match command {
             Command::Letter(letter) => self.text.push(letter),
@@ -73,8 +77,8 @@ impl Node {
 
     /// Skips all slots below `slot`, unless this node has already promised a ballot.
     pub(super) fn begin_at(&mut self, slot: Slot, out: &mut Effects) {
-        if self.promised.is_none() && self.delivered < slot {
-            self.delivered = slot;
+        if self.promised.is_none() && self.delivered_below < slot {
+            self.delivered_below = slot;
             self.log.next = slot;
             out.emit(Output::Begins { slot });
         }

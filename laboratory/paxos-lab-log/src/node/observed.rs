@@ -2,12 +2,13 @@
 
 use paxos_messages::{Fact, Memory, Observed, Phase, Slot};
 
-use super::{Lead, LogMessage, Node};
+use super::{LogMessage, Node, Proposer};
 use crate::{Command, Entry, Message, Output, Request, command::space_prefixed, members::new_voters};
 
 impl Observed for Node {
     type Decree = Entry;
 
+    /// Returns the fact that sending `message` establishes.
     fn said(&self, message: &Message) -> Option<Fact<Entry>> {
         let Message::Log(message) = message else { return None };
         match *message {
@@ -16,18 +17,20 @@ impl Observed for Node {
                 Some(Fact::Promised { ballot, from: Slot(0), votes: self.memory().votes })
             }
             LogMessage::Accept { ballot, slot, ref value } => {
-                let quorum = self.lead.as_ref().map(Lead::promised_nodes)?;
+                let quorum = self.proposer.as_ref().map(Proposer::promised_nodes)?;
                 Some(Fact::Proposed { slot, ballot, value: value.clone(), quorum })
             }
             LogMessage::Accepted { ballot, slot } if self.checkers_know_voters(slot) => {
-                let vote =
-                    self.log.votes.get(&slot).filter(|vote| vote.ballot == ballot).or(self.late_vote.as_ref())?;
+                // An incorrect rule may have voted below the stored vote's ballot.
+                let stored_vote = self.log.votes.get(&slot).filter(|vote| vote.ballot == ballot);
+                let vote = stored_vote.or(self.late_vote.as_ref())?;
                 Some(Fact::Voted { slot, vote: vote.clone() })
             }
             _ => None,
         }
     }
 
+    /// Returns the fact that `output` reports to the application.
     fn told(&self, output: &Output) -> Option<Fact<Entry>> {
         match output {
             Output::Log(output) => output.fact(),
@@ -37,6 +40,7 @@ impl Observed for Node {
         }
     }
 
+    /// Returns the value that `request` proposes.
     fn wanted(request: &Request) -> Option<Entry> {
         if let Request::Log(request) = request { request.wanted() } else { None }
     }
@@ -45,6 +49,7 @@ impl Observed for Node {
         if let Request::Log(request) = request { request.read() } else { None }
     }
 
+    /// Returns the values that can be chosen without a client proposing them.
     fn unasked() -> Vec<Entry> {
         vec![Entry::Noop]
     }
