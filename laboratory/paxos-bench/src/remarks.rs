@@ -1,7 +1,8 @@
 //! Produces the *remarks* below a table, which tell the reader what might make a comparison between rows unfair.
 //!
 //! They cover the settings that a row ignored, the conditions that it actually ran under, and anything other than the
-//! protocol that determined its result.
+//! protocol that determined its result. Each row is a *point*: one protocol with one setting. A *trial run* repeats a
+//! point with a different setting, to see whether the result depends on it.
 
 use paxos_catalogue::Protocol;
 
@@ -29,12 +30,14 @@ impl Measured {
         let per_run: Vec<Halves> = self.runs.iter().map(halves_of).collect::<Option<_>>()?;
         let count = per_run.len() as f64;
         let mean = |value_of: fn(&Halves) -> f64| per_run.iter().map(value_of).sum::<f64>() / count;
-        let mean_change = mean(|run| run.second - run.first);
-        let sum_of_squares: f64 = per_run.iter().map(|run| (run.second - run.first - mean_change).powi(2)).sum();
+        let mean_change = mean(|halves| halves.second - halves.first);
+        let squared_deviation = |halves: &Halves| (halves.second - halves.first - mean_change).powi(2);
+        let sum_of_squares: f64 = per_run.iter().map(squared_deviation).sum();
 
         // Operations within a run can be correlated, so the runs may differ by more than their own variances suggest.
-        let variance = mean(|run| run.variance).max(sum_of_squares / (count - 1.0).max(1.0)) / count;
-        Some(Halves { first: mean(|run| run.first), second: mean(|run| run.second), variance })
+        let variance_between_runs = sum_of_squares / (count - 1.0).max(1.0);
+        let variance = mean(|halves| halves.variance).max(variance_between_runs) / count;
+        Some(Halves { first: mean(|halves| halves.first), second: mean(|halves| halves.second), variance })
     }
 
     /// Returns whether the point reached a steady state, so that a longer run would give the same results. `None` if
@@ -43,7 +46,12 @@ impl Measured {
         if self.runs.is_empty() {
             return None;
         }
-        if self.unsteady_reason().is_some() { Some(false) } else { self.mean_halves(|run| run.halves).map(|_| true) }
+        if self.unsteady_reason().is_some() {
+            return Some(false);
+        }
+
+        let has_comparable_halves = self.mean_halves(|run| run.halves).is_some();
+        has_comparable_halves.then_some(true)
     }
 
     /// Describes the evidence that the point didn't reach a steady state, if there is any.
@@ -53,8 +61,7 @@ impl Measured {
 
         // Comparing the halves isn't enough here, because they look alike if nearly all keys are new in both.
         let new_keys_percent = self.runs.iter().map(|run| run.new_keys).sum::<f64>() / self.runs.len() as f64;
-        let has_own_keys =
-            workload.private || workload.local && has_regions || self.number(&median(Metric::MostAsked)) > 99.0;
+        let has_own_keys = workload.private || workload.local && has_regions || self.is_served_by_one_node();
         if self.cell.contender.protocol == Protocol::Cas && has_own_keys && new_keys_percent > MAX_NEW_KEYS_PERCENT {
             let qualifier = if has_regions { "one region's " } else { "" };
             return Some(format!("{new_keys_percent:.0}% of {qualifier}operations needed phase 1 for a new key"));
@@ -66,7 +73,12 @@ impl Measured {
             Some(format!("in {}, {change}", network.name_of(*region)))
         };
         let mut regions = clients.iter().enumerate().filter(|_| has_regions);
-        self.mean_halves(|run| run.halves)?.describe_drift().or_else(|| regions.find_map(change_in_region))
+        let overall_halves = self.mean_halves(|run| run.halves)?;
+        overall_halves.describe_drift().or_else(|| regions.find_map(change_in_region))
+    }
+
+    fn is_served_by_one_node(&self) -> bool {
+        self.number(&median(Metric::MostAsked)) > 99.0
     }
 }
 
@@ -75,7 +87,7 @@ impl Results {
     pub(crate) fn remarks(&self, point: &Measured, scope: Scope<'_>) -> Vec<Remark> {
         let Cell { contender, setting, .. } = &point.cell;
         let has_leader = contender.protocol.has_leader();
-        let user_keys = self.overridden_keys();
+        let overridden_keys = self.overridden_keys();
         let rivals = if scope == Scope::All { Vec::new() } else { self.rivals(point) };
 
         // A comparison of protocols with and without a leader has to choose the leader and the keys, even though some
@@ -84,7 +96,7 @@ impl Results {
             let is_used = rivals.iter().any(|rival| !rival.cell.ignores(name));
             (name == "leader" || KEY_SETTINGS.contains(&name)) && is_used && !self.is_in_row_names(name)
         };
-        let ignored_settings = point.cell.ignored_setting_warnings(&user_keys, &is_meant_for_rival);
+        let ignored_settings = point.cell.ignored_setting_warnings(&overridden_keys, &is_meant_for_rival);
 
         let mut remarks: Vec<Remark> = ignored_settings.into_iter().map(|sentence| (sentence, String::new())).collect();
         if self.has_user_faults() {
@@ -97,21 +109,18 @@ impl Results {
         let mut remark_if = |applies: bool, sentence: &str, details: String| {
             remarks.extend(applies.then(|| (sentence.into(), details)));
         };
+        let could_use_several_nodes = setting.workload.clients.min(setting.nodes.len()) > 1;
         remark_if(
-            !has_leader
-                && setting.workload.clients.min(setting.nodes.len()) > 1
-                && point.number(&median(Metric::MostAsked)) > 99.0,
+            !has_leader && could_use_several_nodes && point.is_served_by_one_node(),
             "All clients use the same node, although the protocol has no leader",
             String::new(),
         );
-        remark_if(
-            !has_leader
-                && setting.faults.iter().any(|(_, fault)| matches!(fault, Fault::CrashLeader | Fault::PowerOffLeader)),
-            "The protocol has no leader, so n1 fails instead",
-            String::new(),
-        );
 
-        if let Some((region, share)) = dominant_region(point).filter(|_| !user_keys.is_empty()) {
+        let targets_leader =
+            setting.faults.iter().any(|(_, fault)| matches!(fault, Fault::CrashLeader | Fault::PowerOffLeader));
+        remark_if(!has_leader && targets_leader, "The protocol has no leader, so n1 fails instead", String::new());
+
+        if let Some((region, share)) = dominant_region(point).filter(|_| !overridden_keys.is_empty()) {
             remark_if(
                 scope.shows(&[Quantity::Throughput, Quantity::Median]),
                 "The fastest clients issue most operations, so they dominate the throughput and the median (rank by \
@@ -120,7 +129,7 @@ impl Results {
             );
         }
 
-        for (applies, sentence, details) in side_effects(&point.cell, &user_keys) {
+        for (applies, sentence, details) in side_effects(&point.cell, &overridden_keys) {
             remark_if(applies, sentence, details);
         }
         remark_if(
@@ -147,26 +156,26 @@ impl Results {
             remark_if(true, "No steady state, so the results depend on the run length (increase warm_up)", reason);
         }
 
-        let conflicts = point.number(&median(Metric::Conflicts));
+        let measured_conflicts = point.number(&median(Metric::Conflicts));
         let requested = workload.conflict;
+        let shares_keys_uniformly = workload.zipf == 0.0 && !workload.private;
         remark_if(
             contender.orders_by_key()
-                && workload.zipf == 0.0
-                && !workload.private
-                && conflicts > requested + CHANCE_CONFLICTS_PERCENT,
+                && shares_keys_uniformly
+                && measured_conflicts > requested + CHANCE_CONFLICTS_PERCENT,
             "More conflicts than workload.conflict specifies, because clients also share other keys (use \
              workload.private=true)",
-            format!("{conflicts:.0}% instead of {requested}%"),
+            format!("{measured_conflicts:.0}% instead of {requested}%"),
         );
         remark_if(
-            contender.orders_by_key() && conflicts < 0.1 * requested - 1.0,
+            contender.orders_by_key() && measured_conflicts < 0.1 * requested - 1.0,
             "Hardly any conflicts, because writes to the shared key rarely overlap with another operation",
-            format!("{conflicts:.0}% instead of {requested}%"),
+            format!("{measured_conflicts:.0}% instead of {requested}%"),
         );
 
         let capacity = setting.pipeline.saturating_mul(setting.batch);
         remark_if(
-            (self.backend.is_real() || setting.pipeline == 1_024)
+            (self.backend.is_real() || setting.pipeline == MAX_PIPELINE)
                 && !point.cell.ignores("pipeline")
                 && point.operations_in_progress() > capacity as f64,
             "Possibly limited by a benchmark setting, because more operations were in progress than pipeline and batch \
@@ -222,12 +231,14 @@ fn trial_remarks(point: &Measured, scope: Scope<'_>) -> Vec<Remark> {
 /// Returns whether `point` has rivals and beats all of them in throughput and in every latency statistic.
 fn beats_all_rivals(point: &Measured, rivals: &[&Measured]) -> bool {
     let statistics = if point.cell.setting.is_open_loop() { &RANKING_STATISTICS[1..] } else { &RANKING_STATISTICS[..] };
-    !rivals.is_empty() && rivals.iter().all(|rival| statistics.iter().all(|name| is_ahead(point, rival, name)))
+    let beats = |rival: &&Measured| statistics.iter().all(|name| is_ahead(point, rival, name));
+    !rivals.is_empty() && rivals.iter().all(beats)
 }
 
 fn is_ahead(point: &Measured, rival: &Measured, name: &str) -> bool {
     let [value, rival_value] = [point, rival].map(|row| row.number(&*statistic(name)));
-    if name == "answered" { value > rival_value } else { value < rival_value }
+    let is_throughput = name == "answered";
+    if is_throughput { value > rival_value } else { value < rival_value }
 }
 
 /// Returns the region that issued most of a closed loop's operations and far more than its fair share, along with its
@@ -238,8 +249,8 @@ fn dominant_region(Measured { cell, runs, .. }: &Measured) -> Option<(&str, f64)
     let (region, busiest_latencies) =
         setting.clients.iter().zip(region_latencies).max_by_key(|(_, latencies)| latencies.len())?;
 
-    let share =
-        busiest_latencies.len() as f64 / region_latencies.iter().map(|latencies| latencies.len()).sum::<u64>() as f64;
+    let total_operations: u64 = region_latencies.iter().map(|latencies| latencies.len()).sum();
+    let share = busiest_latencies.len() as f64 / total_operations as f64;
     let fair_share = 1.0 / region_latencies.len().min(setting.workload.clients) as f64;
     let is_skewed = !setting.is_open_loop() && share > (1.5 * fair_share).max(0.5);
     is_skewed.then(|| (setting.network.name_of(*region), 100.0 * share))
@@ -247,14 +258,16 @@ fn dominant_region(Measured { cell, runs, .. }: &Measured) -> Option<(&str, f64)
 
 /// Lists the surprising side effects that settings can have. Each entry holds whether the effect applies to this point,
 /// a sentence and its details.
-fn side_effects(Cell { contender, setting, .. }: &Cell, user_keys: &[&str]) -> [(bool, &'static str, String); 5] {
+fn side_effects(Cell { contender, setting, .. }: &Cell, overridden_keys: &[&str]) -> [(bool, &'static str, String); 5] {
     let Setting { network, nodes, workload, .. } = setting;
     let node_regions: Vec<&str> = nodes.iter().map(|node| network.name_of(*node)).collect();
     let has_one_key = workload.private && workload.keys_per_client() == 1;
 
     [
         (
-            user_keys.contains(&"network") && !user_keys.contains(&"nodes") && nodes.len() < network.regions.len(),
+            overridden_keys.contains(&"network")
+                && !overridden_keys.contains(&"nodes")
+                && nodes.len() < network.regions.len(),
             "There are fewer nodes than regions (use --set nodes=N to add more)",
             format!("nodes in {}", node_regions.join(", ")),
         ),
@@ -276,7 +289,7 @@ fn side_effects(Cell { contender, setting, .. }: &Cell, user_keys: &[&str]) -> [
             String::new(),
         ),
         (
-            contender.orders_by_key() && user_keys.contains(&"workload.keys") && has_one_key,
+            contender.orders_by_key() && overridden_keys.contains(&"workload.keys") && has_one_key,
             "With workload.private, each client gets one key of its own, even if that exceeds workload.keys",
             String::new(),
         ),
@@ -287,7 +300,8 @@ fn side_effects(Cell { contender, setting, .. }: &Cell, user_keys: &[&str]) -> [
 /// gives the reasons.
 fn epaxos_handicaps(point: &Measured, backend: &Backend) -> impl Iterator<Item = String> {
     let Cell { contender, setting: Setting { nodes, workload, costs, batch, .. }, .. } = &point.cell;
-    let has_disk = costs.sync.1 > 0 && *backend != Backend::Threads;
+    let (_, max_sync) = costs.sync;
+    let has_disk = max_sync > 0 && *backend != Backend::Threads;
     let could_batch = *batch > 1 && workload.conflict < 100.0 && point.operations_in_progress() > 2.0;
 
     let handicaps = [
@@ -314,9 +328,11 @@ fn epaxos_handicaps(point: &Measured, backend: &Backend) -> impl Iterator<Item =
         .map(|(_, handicap)| format!("Our Egalitarian Paxos {handicap}"))
 }
 
-/// The statistics by which a reader ranks rows. Throughput is skipped at a fixed rate, where it is the same in all
-/// rows.
+/// The statistics by which a reader ranks rows. The first one, throughput, is skipped at a fixed rate, where it is the
+/// same in all rows.
 const RANKING_STATISTICS: [&str; 4] = ["answered", "mean", "p50", "p99"];
+/// The largest value that [`Setting::pipeline`] allows.
+const MAX_PIPELINE: usize = 1_024;
 /// A CASPaxos row isn't in a steady state if more than this percentage of its operations use a new key.
 const MAX_NEW_KEYS_PERCENT: f64 = 10.0;
 /// This percentage of operations may conflict by chance without causing a remark.

@@ -1,4 +1,7 @@
 //! Builds the benchmark report, which presents each scenario's question, expected results, measurements and figures.
+//!
+//! A *point* is one protocol with one setting, and is *void* if it could run but has no valid results. A [`Claim`] is
+//! an expected result or a validity condition, together with whether it held.
 
 use paxos_plot::{Report, Section, Table};
 
@@ -41,7 +44,7 @@ impl Experiment {
 
         let mut experiment = Self { scenario, results, shown };
         let notes = experiment.common_notes();
-        let Results { options, backend, whole, .. } = &experiment.results;
+        let Results { options, backend, whole: is_checkable, .. } = &experiment.results;
         let has_default_options = ["", " --quick"].contains(&&**options) && !backend.is_real();
         for figure in &mut experiment.shown.figures {
             let (command, name) =
@@ -55,7 +58,7 @@ impl Experiment {
         }
 
         // Most scenarios' expected results assume a cluster of servers rather than processes that share one machine.
-        if !whole || backend.is_real() != scenario.for_real {
+        if !is_checkable || backend.is_real() != scenario.for_real {
             experiment.shown.claims.clear();
         }
         // Results saved by an earlier version may be missing a curve that a claim needs.
@@ -72,16 +75,19 @@ impl Experiment {
 
     /// Returns the notes that apply to every figure of the scenario. They follow the figure's own notes.
     fn common_notes(&self) -> Vec<String> {
-        let source = Some(&self.scenario.source).filter(|source| !source.is_empty() && self.change().is_none());
-        let source = source.map(|source| format!("The scenario is based on {source}."));
-        let conditions = format!("{} Settings fingerprint: {:016x}.", self.results.backend, self.fingerprint());
-        source.into_iter().chain([conditions]).collect()
+        let Scenario { source, .. } = self.scenario;
+        let mut notes = Vec::new();
+        if !source.is_empty() && self.change().is_none() {
+            notes.push(format!("The scenario is based on {source}."));
+        }
+        notes.push(format!("{} Settings fingerprint: {:016x}.", self.results.backend, self.fingerprint()));
+        notes
     }
 
     /// Describes the settings that the user overrode and the times that were derived from them. Returns `None` if there
     /// are no overrides.
     pub fn change(&self) -> Option<String> {
-        let changed = self.changed();
+        let overrides = self.changed();
         let range_of = |time_of: fn(&Setting) -> Time| {
             let times = || self.results.points.iter().map(|point| time_of(&point.cell.setting));
             let [min, max] = [times().min(), times().max()].map(|time| format_time(time.unwrap_or(0)));
@@ -99,7 +105,7 @@ impl Experiment {
         let timeouts = format!(
             "heartbeat interval {heartbeat}, minimum election timeout {election}, client timeout {client_timeout}"
         );
-        (!changed.is_empty()).then(|| format!("Changed: {changed}. Warm-up {warm_up}{length}, {timeouts}."))
+        (!overrides.is_empty()).then(|| format!("Changed: {overrides}. Warm-up {warm_up}{length}, {timeouts}."))
     }
 
     /// Returns a hash of the protocols and settings of all points. Identical points give the same hash.
@@ -107,6 +113,7 @@ impl Experiment {
         let cells = self.results.points.iter().map(|point| &point.cell);
         let points = cells.map(|cell| (cell.contender.name, &cell.panel, &cell.series, cell.x, &cell.setting));
         let text = serde_json::to_string(&points.collect::<Vec<_>>()).expect("settings are plain data");
+
         // The 64-bit FNV-1a hash.
         text.bytes().fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3))
     }
@@ -119,17 +126,17 @@ impl Experiment {
         let missing_table = table("Points without results", &["curve", "point", "reason"], rows);
         let tables = [claims_table("Expected results", &self.shown.claims), missing_table];
 
-        let Scenario { name, title, asks, expects, .. } = self.scenario;
-        let introduction = match self.change() {
-            Some(change) => vec![format!("The {name} scenario with modified settings. {change}")],
-            None => vec![asks.clone(), format!("Expected: {expects}")],
-        };
-        let text = introduction
-            .into_iter()
-            .chain(self.scenario.paper().filter(|_| self.change().is_none()))
-            .chain(self.change().map(|_| self.results.setup().join(" ")))
-            .chain(self.warnings())
-            .collect();
+        let Scenario { name, title, asks: question, expects, .. } = self.scenario;
+        let mut text = Vec::new();
+        if let Some(change) = self.change() {
+            text.push(format!("The {name} scenario with modified settings. {change}"));
+            text.push(self.results.setup().join(" "));
+        } else {
+            text.push(question.clone());
+            text.push(format!("Expected: {expects}"));
+            text.extend(self.scenario.paper());
+        }
+        text.extend(self.warnings());
 
         Section {
             name: name.clone(),
@@ -144,8 +151,8 @@ impl Experiment {
 /// Checks the conditions that must hold for the results to be valid. `before` and `after` are samples of the machine's
 /// speed from before and after the runs.
 pub fn validity(experiments: &[Experiment], before: &Pulse, after: &Pulse) -> Vec<Claim> {
-    let total = all_points(experiments).count();
-    let void = all_points(experiments).filter(|point| has_failed(point)).count();
+    let point_count = all_points(experiments).count();
+    let void_count = all_points(experiments).filter(|point| has_failed(point)).count();
     let missing_trials = all_points(experiments).filter(|point| point.lacks_trials).count();
     let count_missing_runs = |Experiment { results, .. }: &Experiment| {
         let runnable_points = results.points.iter().filter(|point| point.holds() || point.is_unmeasured());
@@ -156,14 +163,18 @@ pub fn validity(experiments: &[Experiment], before: &Pulse, after: &Pulse) -> Ve
     let trials_note = if missing_trials == 0 {
         String::new()
     } else {
-        format!("; points with missing trial runs: {missing_trials} of {total}")
+        format!("; points with missing trial runs: {missing_trials} of {point_count}")
     };
     let mut claims = vec![
-        Claim::new("All checks passed in every run", void == 0, format!("void points: {void} of {total}")),
+        Claim::new(
+            "All checks passed in every run",
+            void_count == 0,
+            format!("void points: {void_count} of {point_count}"),
+        ),
         Claim::new(
             "All requested runs were completed",
             missing_runs == 0 && missing_trials == 0,
-            format!("points with missing runs: {missing_runs} of {total}{trials_note}"),
+            format!("points with missing runs: {missing_runs} of {point_count}{trials_note}"),
         ),
     ];
 
@@ -175,6 +186,7 @@ pub fn validity(experiments: &[Experiment], before: &Pulse, after: &Pulse) -> Ve
         let load = before.load.map_or_else(|| "unknown".into(), |load| format!("load average {load}"));
         let max_client_cpu =
             real_results.iter().flat_map(|results| &results.points).filter_map(client_cpu_percent).fold(0.0, f64::max);
+
         claims.extend([
             Claim::new("The machine was idle before the runs", before.load.is_some_and(|load| load < 0.5), load),
             Claim::new(
@@ -212,23 +224,10 @@ fn client_cpu_percent(point: &Measured) -> Option<f64> {
 pub fn report(experiments: &[Experiment], facts: Vec<(String, String)>, validity: &[Claim]) -> Report {
     let claims: Vec<&Claim> = experiments.iter().flat_map(|experiment| &experiment.shown.claims).collect();
     let confirmed = claims.iter().filter(|claim| claim.held).count();
-    let runs: usize = all_points(experiments).map(|point| point.runs.len()).sum();
-    let validity_summary = match all_points(experiments).filter(|point| has_failed(point)).count() {
-        0 if runs == 0 && all_points(experiments).any(Measured::is_unmeasured) => {
-            "Nothing was measured, because the command was interrupted before it completed a run.".into()
-        }
-        0 if runs == 0 => {
-            "Nothing was measured, because none of these scenarios can run on the selected backend.".into()
-        }
-        0 => format!(
-            "Every run is valid ({runs} in total): the client histories were linearizable, and acknowledged writes \
-             survived a simultaneous crash of all nodes under load. Wherever the simulator could observe the votes, no \
-             slot had two chosen values."
-        ),
-        1 => "One point is void and isn't plotted. The tables below show what went wrong.".into(),
-        void => format!("{void} points are void and aren't plotted. The tables below show what went wrong."),
-    };
-    let claims_summary = format!("Expected results confirmed: {confirmed} of {}.", claims.len());
+    let mut lead = vec![validity_summary(experiments)];
+    if !claims.is_empty() {
+        lead.push(format!("Expected results confirmed: {confirmed} of {}.", claims.len()));
+    }
 
     let validity_section = Section {
         name: "validity".into(),
@@ -243,6 +242,7 @@ pub fn report(experiments: &[Experiment], facts: Vec<(String, String)>, validity
         tables: vec![claims_table("Conditions", validity)],
         ..Section::default()
     };
+
     let measurements_section = Section {
         name: "numbers".into(),
         heading: "All measurements".into(),
@@ -256,26 +256,41 @@ pub fn report(experiments: &[Experiment], facts: Vec<(String, String)>, validity
         ..Section::default()
     };
 
-    Report {
-        title: "Comparison of consensus protocols".into(),
-        lead: [validity_summary].into_iter().chain((!claims.is_empty()).then_some(claims_summary)).collect(),
-        facts,
-        sections: [validity_section]
-            .into_iter()
-            .chain(experiments.iter().map(Experiment::section))
-            .chain([measurements_section])
-            .collect(),
+    let mut sections = vec![validity_section];
+    sections.extend(experiments.iter().map(Experiment::section));
+    sections.push(measurements_section);
+    Report { title: "Comparison of consensus protocols".into(), lead, facts, sections }
+}
+
+/// Returns the report's opening paragraph, which says whether every run is valid.
+fn validity_summary(experiments: &[Experiment]) -> String {
+    let runs: usize = all_points(experiments).map(|point| point.runs.len()).sum();
+    match all_points(experiments).filter(|point| has_failed(point)).count() {
+        0 if runs == 0 && all_points(experiments).any(Measured::is_unmeasured) => {
+            "Nothing was measured, because the command was interrupted before it completed a run.".into()
+        }
+        0 if runs == 0 => {
+            "Nothing was measured, because none of these scenarios can run on the selected backend.".into()
+        }
+        0 => format!(
+            "Every run is valid ({runs} in total): the client histories were linearizable, and acknowledged writes \
+             survived a simultaneous crash of all nodes under load. Wherever the simulator could observe the votes, no \
+             slot had two chosen values."
+        ),
+        1 => "One point is void and isn't plotted. The tables below show what went wrong.".into(),
+        void_count => {
+            format!("{void_count} points are void and aren't plotted. The tables below show what went wrong.")
+        }
     }
 }
 
-fn table(caption: &str, head: &[impl ToString], rows: impl Iterator<Item = Vec<String>>) -> Table {
-    Table { caption: caption.into(), head: head.iter().map(ToString::to_string).collect(), rows: rows.collect() }
+fn table(caption: &str, headings: &[impl ToString], rows: impl Iterator<Item = Vec<String>>) -> Table {
+    Table { caption: caption.into(), head: headings.iter().map(ToString::to_string).collect(), rows: rows.collect() }
 }
 
-/// Builds a table that shows whether each claim held.
 fn claims_table(caption: &str, claims: &[Claim]) -> Table {
-    let met = |claim: &Claim| if claim.held { "yes" } else { "no" };
-    let rows = claims.iter().map(|claim| vec![claim.says.clone(), met(claim).into(), claim.found.clone()]);
+    let yes_or_no = |claim: &Claim| if claim.held { "yes" } else { "no" };
+    let rows = claims.iter().map(|claim| vec![claim.says.clone(), yes_or_no(claim).into(), claim.found.clone()]);
     table(caption, &["expected", "met", "measured"], rows)
 }
 
@@ -303,7 +318,6 @@ const fn column_heading(metric: Metric) -> &'static str {
     }
 }
 
-/// Builds a table with the measurements of every valid point.
 fn measurements_table(experiment: &Experiment) -> Table {
     let first_headings = ["curve", "point", "median latency (ms)", "p99 latency (ms)"];
     let metric_headings = Metric::ALL.map(column_heading);

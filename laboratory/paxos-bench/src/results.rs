@@ -1,4 +1,5 @@
-//! Runs a scenario's points and holds their results.
+//! Runs a scenario's points and holds their results. A *point* is one protocol with one setting (a [`Cell`]), and is
+//! run once per seed.
 
 use std::{
     collections::BTreeSet,
@@ -34,8 +35,8 @@ pub struct Measured {
     /// with the details for this point.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) choices: Vec<(String, String)>,
-    /// Whether its trial runs were interrupted. An absent `gains` doesn't imply this, because real nodes and early
-    /// versions have no trials.
+    /// Whether its trial runs, which repeat it with other settings, were interrupted. An absent `gains` doesn't imply
+    /// this, because real nodes and early versions have no trials.
     #[serde(default)]
     pub(crate) lacks_trials: bool,
 }
@@ -69,7 +70,8 @@ impl Measured {
     /// Returns the reason why the point has no results, or an empty string if it has some. Scripts read this text in
     /// the JSON output and may test its prefix.
     pub fn why(&self) -> String {
-        match (&self.missing, self.runs.iter().find(|run| !run.verdict.holds())) {
+        let invalid_run = self.runs.iter().find(|run| !run.verdict.holds());
+        match (&self.missing, invalid_run) {
             (Some(Missing::Impossible(reason)), _) => format!("not possible here: {reason}"),
             (Some(Missing::Failed(reason)), _) => format!("void: {reason}"),
             (None, Some(run)) => format!("void: seed {}: {}", run.seed, run.verdict.why.join("; ")),
@@ -186,9 +188,10 @@ impl Results {
                 progress();
             }
         };
-        let threads = if backend.is_real() { 1 } else { thread::available_parallelism().map_or(1, usize::from) };
+
+        let thread_count = if backend.is_real() { 1 } else { thread::available_parallelism().map_or(1, usize::from) };
         thread::scope(|scope| {
-            for _ in 0..threads {
+            for _ in 0..thread_count {
                 scope.spawn(worker);
             }
         });
@@ -204,9 +207,10 @@ impl Results {
 
     /// Returns the options that overrode the scenario's settings, as the user typed them. Empty if there were none.
     pub(crate) fn overrides(&self) -> String {
-        let names = ["set ", "schedule ", "faults "]; // reports from version 0.3.0 use `--faults`
-        let changes = self.options.split(" --").filter(|part| names.iter().any(|name| part.starts_with(name)));
-        changes.map(|part| format!("--{part}")).collect::<Vec<_>>().join(" ")
+        let override_flags = ["set ", "schedule ", "faults "]; // reports from version 0.3.0 use `--faults`
+        let overrides =
+            self.options.split(" --").filter(|part| override_flags.iter().any(|name| part.starts_with(name)));
+        overrides.map(|part| format!("--{part}")).collect::<Vec<_>>().join(" ")
     }
 
     /// Returns the keys of the settings that the user overrode.
@@ -238,15 +242,15 @@ impl Results {
 
     /// Returns the first cell for each distinct value of `key`.
     pub(crate) fn distinct_by(&self, key: fn(&Cell) -> &str) -> impl Iterator<Item = &Cell> {
-        let mut seen = BTreeSet::new();
-        self.points.iter().map(|point| &point.cell).filter(move |cell| seen.insert(key(cell)))
+        let mut seen_keys = BTreeSet::new();
+        self.points.iter().map(|point| &point.cell).filter(move |cell| seen_keys.insert(key(cell)))
     }
 
     /// Returns all positions on the horizontal axis in ascending order, with their labels.
     pub fn places(&self) -> Vec<(f64, String)> {
         let mut positions: Vec<_> = self.points.iter().map(|point| (point.cell.x, point.cell.label.clone())).collect();
-        positions.sort_by(|left, right| left.0.total_cmp(&right.0));
-        positions.dedup_by(|left, right| left.0 == right.0);
+        positions.sort_by(|(left_x, _), (right_x, _)| left_x.total_cmp(right_x));
+        positions.dedup_by(|(left_x, _), (right_x, _)| left_x == right_x);
         positions
     }
 }

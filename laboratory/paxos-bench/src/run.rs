@@ -14,6 +14,9 @@ pub(crate) use times::empty_histogram;
 pub(crate) use self::halves::Halves;
 use crate::{Did, MILLISECOND, Operation, Outcome, SECOND, Setting, Time, Traffic, Verdict};
 
+/// The period that each entry of [`Run::timeline`] covers.
+const TIMELINE_INTERVAL: Time = SECOND / 10;
+
 /// The measurements from one run. Latencies are in microseconds.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Run {
@@ -55,6 +58,7 @@ pub struct Run {
     pub verdict: Verdict,
 }
 
+// Defines `Metric` from a table with one row per metric: variant, name, unit, CSV column and description.
 macro_rules! metrics {
     ($($metric:ident, $name:literal, $unit:literal, $column:literal, $description:literal;)*) => {
         /// A quantity that is measured once per run.
@@ -132,10 +136,13 @@ impl Run {
         let mut response_timestamps: Vec<Time> =
             outcome.operations.iter().filter_map(|operation| operation.answered).collect();
         response_timestamps.sort_unstable();
-        let mut timeline = vec![0; usize::try_from((until - from).div_ceil(SECOND / 10)).unwrap_or(0)];
+        let interval_count = usize::try_from((until - from).div_ceil(TIMELINE_INTERVAL)).unwrap_or(0);
+        let mut timeline = vec![0; interval_count];
         for at in response_timestamps.iter().filter(|at| (from..until).contains(at)) {
-            timeline[((at - from) / (SECOND / 10)) as usize] += 1;
+            timeline[((at - from) / TIMELINE_INTERVAL) as usize] += 1;
         }
+
+        let new_keys_by_region = setting.clients.iter().map(|region| new_key_percent(outcome, &measured, *region));
 
         Self {
             seed,
@@ -147,11 +154,7 @@ impl Run {
             timeline,
             halves: halves_in(None),
             places_halves: setting.clients.iter().map(|region| halves_in(Some(*region))).collect(),
-            new_keys: setting
-                .clients
-                .iter()
-                .map(|region| new_key_percent(outcome, &measured, *region))
-                .fold(0.0, f64::max),
+            new_keys: new_keys_by_region.fold(0.0, f64::max),
             did: outcome.did.clone(),
             numbers: compute_metrics(outcome, &measured, &response_timestamps),
             verdict: outcome.verdict.clone(),
@@ -166,7 +169,7 @@ impl Run {
     /// Whether no client received a response from `at` until the end of the measurement. `at` counts from the start of
     /// the measurement, and is rounded down to a tenth of a second.
     pub(crate) fn is_silent_from(&self, at: Time) -> bool {
-        let remaining = self.timeline.get((at / (SECOND / 10)) as usize..).unwrap_or_default();
+        let remaining = self.timeline.get((at / TIMELINE_INTERVAL) as usize..).unwrap_or_default();
         !remaining.is_empty() && remaining.iter().all(|responses| *responses == 0)
     }
 }
@@ -192,8 +195,10 @@ fn never_started(outcome: &Outcome) -> impl Iterator<Item = Time> {
 
 /// Returns the percentage of a region's `measured` operations whose key no earlier operation had used.
 fn new_key_percent(outcome: &Outcome, measured: &[&Operation], region: usize) -> f64 {
-    let warm_up = outcome.operations.iter().filter(|operation| operation.intended < outcome.measured.0);
+    let (measurement_start, _) = outcome.measured;
+    let warm_up = outcome.operations.iter().filter(|operation| operation.intended < measurement_start);
     let mut used_keys: HashSet<&str> = warm_up.map(|operation| operation.key.as_str()).collect();
+
     let first_uses =
         measured.iter().filter(|operation| used_keys.insert(&operation.key) && operation.place == region).count();
     let region_total = measured.iter().filter(|operation| operation.place == region).count();
@@ -204,6 +209,7 @@ fn new_key_percent(outcome: &Outcome, measured: &[&Operation], region: usize) ->
 /// response.
 fn longest_gap(outcome: &Outcome) -> Time {
     let (from, until) = outcome.measured;
+
     // Pair each operation's end time with its due time, and sort by end time.
     let completions =
         outcome.operations.iter().map(|operation| (operation.answered.unwrap_or(until).min(until), operation.intended));
@@ -231,14 +237,15 @@ fn compute_metrics(
 ) -> [f64; Metric::ALL.len()] {
     let (from, until) = outcome.measured;
     let seconds = (until - from) as f64 / SECOND as f64;
-    let answered = measured.iter().filter(|operation| operation.answered.is_some()).count();
+    let completed = measured.iter().filter(|operation| operation.answered.is_some()).count();
     let responses_in_window = response_timestamps.iter().filter(|at| (from..until).contains(at)).count();
     let offered = measured.len() + never_started(outcome).count();
-    let answered_in_time = measured.iter().filter(|operation| operation.answered.is_some_and(|at| at < until)).count();
+    let completed_in_time = measured.iter().filter(|operation| operation.answered.is_some_and(|at| at < until)).count();
 
     let total = |counter: fn(&Traffic) -> u64| outcome.did.traffic.iter().map(counter).sum::<u64>() as f64;
     // The nodes' work is counted only during the measurement, so divide it by the responses from the same period.
-    let per_operation = |total: f64| total / (responses_in_window as f64).max(1.0);
+    let per_operation = |amount: f64| amount / (responses_in_window as f64).max(1.0);
+
     let cpu_time: Option<Time> = outcome.did.traffic.iter().map(|node| node.busy).sum();
     let bytes = total(Traffic::bytes);
     let max_node_bytes = outcome.did.traffic.iter().map(Traffic::bytes).max().unwrap_or(0) as f64;
@@ -247,8 +254,8 @@ fn compute_metrics(
     Metric::ALL.map(|metric| match metric {
         Metric::Offered => offered as f64 / seconds,
         Metric::Answered => responses_in_window as f64 / seconds,
-        Metric::InTime => 100.0 * answered_in_time as f64 / (offered as f64).max(1.0),
-        Metric::Unanswered => (offered - answered) as f64,
+        Metric::InTime => 100.0 * completed_in_time as f64 / (offered as f64).max(1.0),
+        Metric::Unanswered => (offered - completed) as f64,
         Metric::Messages => per_operation(total(Traffic::messages)),
         Metric::Bytes => per_operation(bytes),
         Metric::Syncs => per_operation(total(|node| node.syncs)),

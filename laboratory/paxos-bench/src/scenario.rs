@@ -1,8 +1,8 @@
 //! Defines the benchmark scenarios: what each one compares, and which results it expects.
 //!
 //! The scenarios are TOML files in `scenarios/`, whose README explains the format. A scenario states which protocol
-//! should win and which should lose, and checks this after its runs. If one protocol won every scenario, its weaknesses
-//! would go unmeasured. The report also lists the expected results that weren't confirmed.
+//! should win and which should lose, and checks these *claims* after its runs. If one protocol won every scenario, its
+//! weaknesses would go unmeasured. The report also lists the claims that weren't confirmed.
 
 mod all;
 mod charts;
@@ -53,6 +53,7 @@ pub struct Scenario {
     /// The additional overrides for [`Effort::Quick`].
     #[serde(default)]
     quick: String,
+    /// The parts of the scenario that can be plotted separately.
     #[serde(default = "one_part")]
     panels: Vec<Part>,
     /// The positions on the horizontal axis.
@@ -159,10 +160,10 @@ impl Scenario {
         for panel in self.panels.iter().filter(is_included) {
             let points = if panel.points.is_empty() { &self.points } else { &panel.points };
             for point in points.iter().filter(is_included) {
-                for (contender, series, hue, curve_changes) in self.curves_in(panel) {
-                    let quick = if effort == Effort::Quick { &*self.quick } else { "" };
-                    let changes = [&self.set, &panel.set, &point.set, curve_changes, quick].join(" ");
-                    let setting = self.build_setting(&changes.replace("{x}", &point.x.to_string()), [panel, point]);
+                for (contender, series, hue, curve_overrides) in self.curves_in(panel) {
+                    let quick_overrides = if effort == Effort::Quick { &*self.quick } else { "" };
+                    let overrides = [&self.set, &panel.set, &point.set, curve_overrides, quick_overrides].join(" ");
+                    let setting = self.build_setting(&overrides.replace("{x}", &point.x.to_string()), [panel, point]);
                     cells.push(Cell {
                         contender,
                         panel: panel.name.clone(),
@@ -187,20 +188,18 @@ impl Scenario {
             return contenders().iter().map(default_curve).collect();
         }
 
-        let named_curves = self
-            .curves
-            .iter()
-            .chain(&panel.curves)
-            .map(|curve| (find_contender(&curve.protocol), &*curve.name, curve.hue, &*curve.set));
+        let named_curves = self.curves.iter().chain(&panel.curves);
+        let named_curves =
+            named_curves.map(|curve| (find_contender(&curve.protocol), &*curve.name, curve.hue, &*curve.set));
         protocols.iter().map(|name| default_curve(find_contender(name))).chain(named_curves).collect()
     }
 
     /// Builds a point's setting from its overrides and the faults of its panel and position.
-    fn build_setting(&self, changes: &str, parts: [&Part; 2]) -> Setting {
+    fn build_setting(&self, overrides: &str, parts: [&Part; 2]) -> Setting {
         let costs = if self.free { Costs::FREE } else { Costs::SERVER };
         let base = Setting { costs, ..Setting::default() };
         let faults = parts.map(|part| part.faults.join("\n")).join("\n");
-        let changed = base.with_all(changes).and_then(|setting| setting.failing(&faults));
+        let changed = base.with_all(overrides).and_then(|setting| setting.failing(&faults));
         changed.unwrap_or_else(|reason| panic!("{}: {reason}", self.name))
     }
 
@@ -211,15 +210,14 @@ impl Scenario {
         let is_in_scenario = |name: &str| all_cells.iter().any(|cell| cell.contender.name == name);
         let first_protocol = all_cells.first().map_or("", |cell| cell.contender.name);
 
-        let cells =
-            protocols.iter().flat_map(|contender| {
-                let template = if is_in_scenario(contender.name) { contender.name } else { first_protocol };
-                let cells = all_cells.iter().filter(move |cell| cell.contender.name == template);
-                cells.map(move |cell| {
-                    if cell.contender.name == contender.name { cell.clone() } else { cell.with_contender(contender) }
-                })
-            });
-        cells.collect()
+        let mut cells = Vec::new();
+        for contender in protocols {
+            let template = if is_in_scenario(contender.name) { contender.name } else { first_protocol };
+            for cell in all_cells.iter().filter(|cell| cell.contender.name == template) {
+                cells.push(if template == contender.name { cell.clone() } else { cell.with_contender(contender) });
+            }
+        }
+        cells
     }
 
     /// Draws the scenario's figures and checks its expected results.
@@ -230,7 +228,9 @@ impl Scenario {
         let predictions = machine::predictions(results, calibration.as_ref());
 
         for drawing in &self.figures {
-            for (name, panel) in drawing.names.iter().zip(drawing.panels.iter().map(String::as_str).chain([""])) {
+            // The empty name stands for all panels.
+            let panels = drawing.panels.iter().map(String::as_str).chain([""]);
+            for (name, panel) in drawing.names.iter().zip(panels) {
                 let panel_results = if panel.is_empty() { results.clone() } else { results.panel(panel) };
                 if panel_results.points.is_empty() {
                     continue; // the panel doesn't run at this effort
@@ -243,21 +243,26 @@ impl Scenario {
                     figure.says = format!("The {} scenario with modified settings.", self.name);
                 }
                 figures.push(figure);
-
-                let valid_points = panel_results.points.iter().filter(|point| point.holds());
-                let min_runs = valid_points.map(|point| point.runs.len()).min().unwrap_or(0);
-                let evaluate = |text: &str| self.evaluate_expression(text, &panel_results, &drawing.of);
-                let check_claim = |[statement, condition, template]: &[String; 3]| {
-                    let held = condition_holds(condition, |text| evaluate(text).value);
-                    Claim::new(statement.replace("{panel}", panel), held, fill_template(template, min_runs, evaluate))
-                        .with_run_count(min_runs)
-                };
-                claims.extend(drawing.claims.iter().map(check_claim));
+                claims.extend(self.check_claims(drawing, panel, &panel_results));
             }
         }
 
         claims.extend(machine::message_and_sync_claims(results, calibration.as_ref()));
         Shown { figures, claims }
+    }
+
+    /// Checks a figure's claims against the results of one panel.
+    fn check_claims(&self, drawing: &Drawing, panel: &str, results: &Results) -> Vec<Claim> {
+        let valid_points = results.points.iter().filter(|point| point.holds());
+        let min_runs = valid_points.map(|point| point.runs.len()).min().unwrap_or(0);
+
+        let evaluate = |text: &str| self.evaluate_expression(text, results, &drawing.of);
+        let check_claim = |[statement, condition, template]: &[String; 3]| {
+            let held = condition_holds(condition, |text| evaluate(text).value);
+            let measured_values = fill_template(template, min_runs, evaluate);
+            Claim::new(statement.replace("{panel}", panel), held, measured_values).with_run_count(min_runs)
+        };
+        drawing.claims.iter().map(check_claim).collect()
     }
 
     /// Evaluates a product or quotient in a claim, such as `0.7 * multi@20`.
@@ -270,7 +275,8 @@ impl Scenario {
         text.split('*').filter_map(quotient).fold(Estimate::exactly(1.0), Estimate::multiplied_by)
     }
 
-    /// Evaluates an operand in a claim, such as `20` or `multi.p50@20`. Returns NaN if the point isn't valid.
+    /// Evaluates an operand in a claim: a number, or `CURVE.STATISTIC@POSITION` as in `multi.p50@20`. Returns NaN if
+    /// the point isn't valid.
     fn evaluate_operand(&self, text: &str, results: &Results, default_statistic: &str) -> Estimate {
         if let Ok(number) = text.parse() {
             return Estimate::exactly(number);
@@ -278,6 +284,7 @@ impl Scenario {
 
         let (reference, position) = text.split_once('@').unwrap_or((text, "0"));
         let (id, statistic_name) = reference.split_once('.').unwrap_or((reference, default_statistic));
+
         let mut named_curves = self.curves.iter().chain(self.panels.iter().flat_map(|panel| &panel.curves));
         let series = named_curves
             .find(|curve| curve.id == id)
@@ -299,7 +306,8 @@ impl Scenario {
 
 /// Evaluates a claim's condition, such as `100 < multi < 600 and cas < 20`.
 fn condition_holds(condition: &str, evaluate: impl Fn(&str) -> f64) -> bool {
-    condition.split(" and ").all(|chain| chain.split('<').map(&evaluate).is_sorted_by(|left, right| left < right))
+    let is_ascending = |chain: &str| chain.split('<').map(&evaluate).is_sorted_by(|left, right| left < right);
+    condition.split(" and ").all(is_ascending)
 }
 
 /// Replaces each placeholder in a template such as `{multi@20:1} ms` with its value and margin of error.
@@ -346,8 +354,8 @@ pub struct Claim {
 }
 
 impl Claim {
-    pub(crate) fn new(says: impl Into<String>, held: bool, found: impl Into<String>) -> Self {
-        Self { says: says.into(), held, found: found.into() }
+    pub(crate) fn new(statement: impl Into<String>, held: bool, measured_values: impl Into<String>) -> Self {
+        Self { says: statement.into(), held, found: measured_values.into() }
     }
 
     /// Appends the number of runs per point to the measured values.

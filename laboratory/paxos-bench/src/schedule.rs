@@ -73,10 +73,11 @@ impl Setting {
     /// # Ok::<(), String>(())
     /// ```
     pub fn failing(&self, text: &str) -> Result<Self, String> {
-        let faults = tokenise::split_lines(text)?
-            .into_iter()
-            .map(|(number, words)| self.parse_line(&words).map_err(|reason| format!("line {number}: {reason}")));
-        Ok(Self { faults: faults.collect::<Result<_, _>>()?, ..self.clone() })
+        let mut faults = Vec::new();
+        for (number, words) in tokenise::split_lines(text)? {
+            faults.push(self.parse_line(&words).map_err(|reason| format!("line {number}: {reason}"))?);
+        }
+        Ok(Self { faults, ..self.clone() })
     }
 
     /// Parses the words of one line into a time and a fault.
@@ -86,6 +87,7 @@ impl Setting {
             return Err(format!("invalid fault {line:?}: expected a time and a fault, such as `500ms crash-leader`"));
         };
 
+        // Only a time of zero may omit its unit. If the time has a comma, report why its number is invalid.
         let fault_time = parse_time(at).or((at == "0").then_some(0)).ok_or_else(|| {
             let cause = units::parse_count(at.trim_end_matches(char::is_alphabetic)).err().filter(|_| at.contains(','));
             let expected = "expected a time with its unit at the start of the line, such as 500ms";
@@ -114,10 +116,12 @@ impl Setting {
                 format!("unknown node {text:?}: expected a node from 1 to {node_count}\nnote: {advice}")
             })
         };
+
         let parse_pair = |one, other| match (parse_node(one)?, parse_node(other)?) {
             (one, other) if one == other => Err(format!("{name} needs two different nodes, but both are n{one}")),
             pair => Ok(pair),
         };
+
         let parse_factor = |text: &str| {
             let factor = units::parse_factor(text).filter(|factor| *factor > 0);
             factor.ok_or_else(|| format!("invalid factor {text:?}: expected a whole number of at least 1"))
@@ -157,11 +161,9 @@ fn usage_error(name: &str, arguments: &[&str]) -> String {
     };
 
     let input = [&[name], arguments].concat().join(" ");
-    let example = format!(", such as {example}");
-    format!(
-        "invalid fault {input:?}: expected {syntax}{}",
-        if syntax.contains(' ') { &example } else { " without arguments" }
-    )
+    let takes_arguments = syntax.contains(' ');
+    let detail = if takes_arguments { format!(", such as {example}") } else { " without arguments".to_owned() };
+    format!("invalid fault {input:?}: expected {syntax}{detail}")
 }
 
 impl Fault {

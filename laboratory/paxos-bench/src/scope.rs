@@ -1,7 +1,8 @@
 //! Decides which warnings apply to a table or a figure.
 //!
 //! A table has a column for every quantity, but a figure plots only one or two. A warning belongs below a figure only
-//! if it concerns one of those.
+//! if it concerns one of those. Some warnings are the *findings* of trial runs, which repeat a point with one setting
+//! changed.
 
 use self::Quantity::{Gap, Leaderless, Mean, Median, Other, P99, Throughput};
 use crate::{Measured, Metric};
@@ -56,6 +57,7 @@ impl Scope<'_> {
     /// text, such as a safety violation or a finding saved by an earlier version, is always shown in full.
     pub(crate) fn adapt_finding(self, finding: &str, point: &Measured) -> Option<String> {
         let Some((effects, change)) = parse_finding(finding) else { return Some(finding.to_owned()) };
+
         let plotted: Vec<&str> =
             effects.iter().filter(|(quantity, _)| self.shows(&[*quantity])).map(|(_, text)| *text).collect();
         if !plotted.is_empty() {
@@ -69,6 +71,7 @@ impl Scope<'_> {
             P99 => self.shows_speed(point) && self.shows(&[Throughput, Mean, Other]),
             Throughput | Median | Mean | Other => self.shows_speed(point),
         });
+
         // With faults, a trial of another leader reports only the median. But the choice of leader also decides whether
         // a failure hits the leader, and therefore how long the outage lasts.
         let moves_outage = change.starts_with("leader=")

@@ -165,11 +165,13 @@ pub enum Fault {
 impl Fault {
     /// Swaps the two nodes wherever they appear in this fault.
     pub(crate) fn swap_nodes(&mut self, first_node: u8, second_node: u8) {
-        const fn swap(node: &mut u8, first_node: u8, second_node: u8) {
-            if *node == first_node || *node == second_node {
-                *node = first_node + second_node - *node;
+        let swap = |node: &mut u8| {
+            if *node == first_node {
+                *node = second_node;
+            } else if *node == second_node {
+                *node = first_node;
             }
-        }
+        };
 
         match self {
             Self::Crash(node)
@@ -180,10 +182,10 @@ impl Fault {
             | Self::Remove(node)
             | Self::Slow(node, _)
             | Self::SlowDisk(node, _)
-            | Self::SlowLink(node, _) => swap(node, first_node, second_node),
-            Self::Cut(first, second) | Self::Swap(first, second) => {
-                swap(first, first_node, second_node);
-                swap(second, first_node, second_node);
+            | Self::SlowLink(node, _) => swap(node),
+            Self::Cut(one, other) | Self::Swap(one, other) => {
+                swap(one);
+                swap(other);
             }
             Self::Link(flaw) => flaw.swap_nodes(first_node, second_node),
             Self::CrashLeader | Self::PowerOffLeader | Self::Restart | Self::Heal => {}
@@ -204,8 +206,10 @@ impl Fault {
 impl Setting {
     /// Returns the nodes that are members at the start of the run.
     pub(crate) fn initial_members(&self) -> NodeSet {
-        let joining_later = self.faults.iter().filter_map(|(_, fault)| fault.membership_change()?.0);
-        joining_later.fold(NodeSet::first(self.nodes.len().min(63) as u8), NodeSet::without)
+        let all_nodes = NodeSet::first(self.nodes.len().min(63) as u8);
+        let membership_changes = self.faults.iter().filter_map(|(_, fault)| fault.membership_change());
+        let joining_later = membership_changes.filter_map(|(joining, _)| joining);
+        joining_later.fold(all_nodes, NodeSet::without)
     }
 
     /// Returns the loss and delay settings of all links, including those that faults introduce.
@@ -239,7 +243,7 @@ impl Default for Setting {
         Self {
             nodes: vec![0; 3],
             clients: vec![0],
-            network: Network::lan(100_000),
+            network: Network::lan(100 * MICROSECOND),
             links: Vec::new(),
             costs: Costs::FREE,
             cores: None,

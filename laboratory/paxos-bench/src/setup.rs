@@ -30,14 +30,15 @@ impl Results {
                 }
             }
 
-            let is_common = |rows: &[_]| groups.len() == 1 && (name != "Reads" || rows.len() == self.points.len());
-            lines.extend(groups.iter().map(|(text, rows)| {
-                if is_common(rows) {
-                    format!("{name}: {text}.")
+            // Rows without reads have no `Reads` sentence, so name the rows unless all of them read.
+            for (text, rows) in &groups {
+                let is_common = groups.len() == 1 && (name != "Reads" || rows.len() == self.points.len());
+                if is_common {
+                    lines.push(format!("{name}: {text}."));
                 } else {
-                    format!("{name} ({}): {text}.", self.name_rows(rows))
+                    lines.push(format!("{name} ({}): {text}.", self.name_rows(rows)));
                 }
-            }));
+            }
         }
         lines
     }
@@ -65,6 +66,7 @@ impl Results {
                     names.push(name);
                 }
             }
+
             let matching_rows = self.points.iter().filter(|point| names.contains(&name_of(point))).count();
             (matching_rows == rows.len() && !names.contains(&String::new())).then(|| names.join("; "))
         };
@@ -96,9 +98,10 @@ fn describe_node(Setting { nodes, network, .. }: &Setting, node: u8) -> String {
 }
 
 fn describe_jitter(Cell { setting, .. }: &Cell) -> Option<String> {
-    let mean = setting.network.jitter;
-    (mean > 0)
-        .then(|| format!("{} on average for messages between nodes, and none for client messages", format_time(mean)))
+    let mean_jitter = setting.network.jitter;
+    (mean_jitter > 0).then(|| {
+        format!("{} on average for messages between nodes, and none for client messages", format_time(mean_jitter))
+    })
 }
 
 fn describe_leader(Cell { contender, setting, .. }: &Cell) -> Option<String> {
@@ -124,6 +127,7 @@ fn describe_clients(Cell { setting, series, label, .. }: &Cell) -> String {
     };
     let (occupied, empty): (Vec<Region>, Vec<Region>) =
         (0..network.regions.len()).partition(|region| count_in(region) > 0);
+
     let list_names =
         |regions: &[Region]| regions.iter().map(|region| network.name_of(*region)).collect::<Vec<_>>().join(", ");
 
@@ -160,10 +164,13 @@ fn describe_faults(Cell { setting, .. }: &Cell) -> Option<String> {
 
 /// Explains a protocol's name if its leader is thrifty, that is, if it doesn't contact all nodes.
 fn describe_variant(Cell { contender, setting, .. }: &Cell) -> Option<String> {
-    let nodes = setting.initial_members().len();
+    let node_count = setting.initial_members().len();
     let quorums = match contender.phase2_quorum.map(usize::from) {
-        Some(size) if size <= nodes => {
-            format!(". Choosing a value takes {size} of the {nodes} nodes, and an election takes {}", nodes + 1 - size)
+        Some(size) if size <= node_count => {
+            format!(
+                ". Choosing a value takes {size} of the {node_count} nodes, and an election takes {}",
+                node_count + 1 - size
+            )
         }
         _ => String::new(),
     };

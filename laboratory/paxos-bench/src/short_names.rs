@@ -36,7 +36,8 @@ pub const SHORT_NAMES: [(&str, &str, &str); 14] = [
 ];
 
 impl Setting {
-    /// Returns a copy of the setting with `key=value` applied, or `None` if that isn't an override with a short name.
+    /// Returns a copy of the setting with `key=value` applied, or `None` if `key` isn't a short name or `value` is in
+    /// the long, JSON form.
     pub(crate) fn with_short_name(&self, key: &str, value: &str) -> Result<Option<Self>, String> {
         let parse_count = || units::parse_count(value).map(|count| count as usize);
         let mut changed = self.clone();
@@ -68,8 +69,8 @@ impl Setting {
             "network" => {
                 let delay =
                     parse_time(value).ok_or("expected a time such as 10ms, `regions` or a round-trip time file")?;
-                changed = Self { network: Network { jitter: self.network.jitter, ..Network::lan(delay) }, ..changed }
-                    .spread_over_regions();
+                changed.network = Network { jitter: self.network.jitter, ..Network::lan(delay) };
+                changed = changed.spread_over_regions();
             }
             "loss" | "delay" => {
                 let flaw: Flaw = format!("{key}={value}").parse()?;
@@ -92,9 +93,9 @@ impl Setting {
 
     /// Returns a copy of the setting with `count` nodes, assigned to the regions in turn.
     fn with_node_count(&self, count: usize) -> Self {
-        let regions = self.network.regions.len().max(1);
+        let region_count = self.network.regions.len().max(1);
         // Cap the length of the list, since one node too many is enough to make the setting invalid.
-        let nodes: Vec<Region> = (0..count.min(16)).map(|node| node % regions).collect();
+        let nodes: Vec<Region> = (0..count.min(16)).map(|node| node % region_count).collect();
         let leader = self.leader.min(u8::try_from(count).unwrap_or(u8::MAX)).max(1);
         Self { nodes, leader, ..self.clone() }
     }
@@ -106,12 +107,9 @@ impl Setting {
 
     /// Returns a copy of the setting that uses as many of the five built-in regions as the nodes need.
     fn in_built_in_regions(&self) -> Self {
-        let regions = self.nodes.iter().map(|region| region.saturating_add(1)).fold(self.nodes.len(), usize::max);
-        Self {
-            network: Network { jitter: self.network.jitter, ..Network::five_regions(regions.clamp(1, 5)) },
-            ..self.clone()
-        }
-        .spread_over_regions()
+        let region_count = self.nodes.iter().map(|region| region.saturating_add(1)).fold(self.nodes.len(), usize::max);
+        let network = Network { jitter: self.network.jitter, ..Network::five_regions(region_count.clamp(1, 5)) };
+        Self { network, ..self.clone() }.spread_over_regions()
     }
 
     /// Parses `NODE:FACTOR` into a fault that slows down one node or its disk.
@@ -150,12 +148,14 @@ mod tests {
         assert_eq!(set("disk=1ms..2ms").unwrap().costs.sync, (MILLISECOND, 2 * MILLISECOND));
 
         let worldwide = set("network=regions").unwrap();
-        assert_eq!((worldwide.nodes.as_slice(), worldwide.timing), ([0, 1, 2].as_slice(), Timing::WAN));
+        assert_eq!(worldwide.nodes, [0, 1, 2]);
+        assert_eq!(worldwide.timing, Timing::WAN);
+
         let from_file = set(concat!("network=", env!("CARGO_MANIFEST_DIR"), "/../../examples/rtt.csv")).unwrap();
-        assert_eq!(
-            (from_file.nodes, from_file.clients.len(), from_file.network.way(0, 1)),
-            (vec![0, 1, 2], 5, 36 * MILLISECOND)
-        );
+        assert_eq!(from_file.nodes, [0, 1, 2]);
+        assert_eq!(from_file.clients.len(), 5);
+        assert_eq!(from_file.network.way(0, 1), 36 * MILLISECOND);
+
         assert_eq!(set(r#"network.one_way=[["2ms"]]"#).unwrap().network.way(0, 0), 2 * MILLISECOND);
         assert_eq!(set("slow-disk=n2:10").unwrap().faults, [(0, Fault::SlowDisk(2, 10))]);
 

@@ -73,7 +73,10 @@ pub(crate) fn estimate(runs: &[Run], statistic: Statistic<'_>) -> Estimate {
     let value = statistic(&runs.iter().collect::<Vec<_>>());
 
     let mut rng = ChaCha8Rng::seed_from_u64(runs.len() as u64);
-    let resample = |_| statistic(&runs.iter().map(|_| &runs[rng.random_range(0..runs.len())]).collect::<Vec<_>>());
+    let resample = |_| {
+        let sampled_runs: Vec<_> = runs.iter().map(|_| &runs[rng.random_range(0..runs.len())]).collect();
+        statistic(&sampled_runs)
+    };
     let resample_count = (100 * MAX_RESAMPLES / runs.len()).clamp(MAX_RESAMPLES / 5, MAX_RESAMPLES);
     let mut resampled: Vec<f64> =
         if runs.len() == 1 { vec![value] } else { (0..resample_count).map(resample).collect() };
@@ -93,17 +96,16 @@ pub fn percentile(percent: f64) -> impl Fn(&[&Run]) -> f64 {
 pub fn percentile_of(percent: f64, times: impl Fn(&Run) -> &Histogram<u32>) -> impl Fn(&[&Run]) -> f64 {
     move |runs| {
         let pooled = merge_histograms(runs, &times);
-        if pooled.is_empty() { f64::NAN } else { pooled.value_at_quantile(percent / 100.0) as f64 / 1_000.0 }
+        if pooled.is_empty() { f64::NAN } else { pooled.value_at_quantile(percent / 100.0) as f64 / MICROS_PER_MILLI }
     }
 }
 
 /// Returns a statistic that computes the mean of the histogram that `times` selects, in milliseconds, over the
 /// operations of all runs.
 pub fn mean_of(times: impl Fn(&Run) -> &Histogram<u32>) -> impl Fn(&[&Run]) -> f64 {
-    move |runs| merge_histograms(runs, &times).mean() / 1_000.0
+    move |runs| merge_histograms(runs, &times).mean() / MICROS_PER_MILLI
 }
 
-/// Merges the selected histogram of all runs into one.
 fn merge_histograms(runs: &[&Run], times: impl Fn(&Run) -> &Histogram<u32>) -> Histogram<u32> {
     let mut pooled = empty_histogram();
     for run in runs {
@@ -158,7 +160,7 @@ pub fn statistic(name: &str) -> Number {
     }
 
     let metric_and_percent =
-        name.rsplit_once('-').and_then(|(first, last)| parse_metric(first).zip(parse_percent(last)));
+        name.rsplit_once('-').and_then(|(prefix, suffix)| parse_metric(prefix).zip(parse_percent(suffix)));
     match (parse_metric(name), metric_and_percent, parse_percent(name)) {
         (Some(metric), ..) => Box::new(median(metric)),
         (_, Some((metric, percent)), _) => Box::new(percentile_over_runs(metric, percent)),
@@ -170,3 +172,4 @@ pub fn statistic(name: &str) -> Number {
 
 /// The number of bootstrap samples for an interval. Fewer are used above 100 runs, because each sample takes longer.
 const MAX_RESAMPLES: usize = 200;
+const MICROS_PER_MILLI: f64 = 1_000.0;

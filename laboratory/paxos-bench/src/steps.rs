@@ -81,6 +81,11 @@ pub(crate) trait Runner {
     /// If the run is interrupted.
     fn run_until(&mut self, timeout: Time, is_done: fn(&Clients) -> bool) -> Result<bool, String>;
 
+    /// Continues the run for `duration`, unless it is interrupted.
+    fn run_for(&mut self, duration: Time) -> Result<(), String> {
+        self.run_until(duration, |_| false).map(drop)
+    }
+
     /// Starts every node that is down.
     ///
     /// # Errors
@@ -126,7 +131,7 @@ pub(crate) trait Runner {
 /// # Errors
 ///
 /// If the runner can't continue.
-pub(crate) fn run_steps<S: Runner>(runner: &mut S, setting: &Setting, storage: Storage) -> Result<Outcome, String> {
+pub(crate) fn run_steps<R: Runner>(runner: &mut R, setting: &Setting, storage: Storage) -> Result<Outcome, String> {
     let mut outcome = Outcome { storage, measured: (0, 1), given_up: 1, ..Outcome::default() };
     perform_steps(runner, setting, &mut outcome)?;
     (outcome.operations, outcome.never_begun) = runner.clients().operations();
@@ -134,35 +139,52 @@ pub(crate) fn run_steps<S: Runner>(runner: &mut S, setting: &Setting, storage: S
 }
 
 /// Performs the steps listed at the top of this file. If the setup fails, returns early with the reason in the verdict.
-fn perform_steps<S: Runner>(runner: &mut S, setting: &Setting, outcome: &mut Outcome) -> Result<(), String> {
-    let leader = NodeId(setting.leader);
-    let verdict = &mut outcome.verdict;
+fn perform_steps<R: Runner>(runner: &mut R, setting: &Setting, outcome: &mut Outcome) -> Result<(), String> {
+    let startup_timeout = STARTUP_TIMEOUT.max(40 * setting.estimated_failover_time());
+    if !start_cluster(runner, setting, startup_timeout, &mut outcome.verdict)? {
+        return Ok(());
+    }
 
-    // Step 1: start the nodes and open the sessions.
+    measure_workload(runner, setting, outcome)?;
+    recover_and_compare_nodes(runner, setting, outcome)?;
+    let keys_to_read = crash_under_load(runner, setting)?;
+    read_back_and_check(runner, setting, keys_to_read, startup_timeout, &mut outcome.verdict)
+}
+
+/// Step 1: starts the nodes, opens the sessions and establishes the leader. Returns whether this succeeded.
+fn start_cluster<R: Runner>(
+    runner: &mut R,
+    setting: &Setting,
+    startup_timeout: Time,
+    verdict: &mut Verdict,
+) -> Result<bool, String> {
+    let leader = NodeId(setting.leader);
     runner.start_nodes()?;
     runner.make_leader(leader)?;
+
     runner.with_clients(Clients::open_sessions);
-    let max_delay = setting.network.longest();
-    let startup_timeout = STARTUP_TIMEOUT.max(40 * setting.estimated_failover_time());
     if !runner.run_until(startup_timeout, Clients::all_sessions_open)? {
         verdict.durable = Some(false);
         verdict.why.push("some clients could not open a session, so nothing was measured".into());
-        return Ok(());
+        return Ok(false);
     }
-    runner.run_until(20 * max_delay, |_| false)?; // let the last session messages arrive
+    runner.run_for(20 * setting.network.longest())?; // let the last session messages arrive
 
     // With leases, nodes don't vote for a while after they start, so another node's timer can win the first election.
     let mut attempts = 0..MAX_TRANSFER_ATTEMPTS;
     while runner.request_leadership_transfer(leader) {
         if attempts.next().is_none() {
             verdict.why.push(format!("{leader} did not become the leader, so nothing was measured"));
-            return Ok(());
+            return Ok(false);
         }
-        runner.run_until(2 * setting.estimated_failover_time(), |_| false)?;
+        runner.run_for(2 * setting.estimated_failover_time())?;
     }
     runner.clients().reset_targets(leader);
+    Ok(true)
+}
 
-    // Step 2: run and measure the workload.
+/// Step 2: runs and measures the workload, with the setting's faults.
+fn measure_workload<R: Runner>(runner: &mut R, setting: &Setting, outcome: &mut Outcome) -> Result<(), String> {
     let workload_start = runner.now();
     let from = workload_start + setting.warm_up;
     runner.schedule(from, StepEvent::StartMeasurement);
@@ -174,53 +196,72 @@ fn perform_steps<S: Runner>(runner: &mut S, setting: &Setting, outcome: &mut Out
     }
 
     runner.with_clients(Clients::start_workload);
-    let is_counted = setting.is_counted();
-    let until = if is_counted {
-        runner.run_until(1_000 * setting.timing.patience.min(10 * SECOND), Clients::is_idle)?;
-        runner.now() + 1
+    let until = if setting.is_counted() {
+        runner.run_until(1_000 * capped_client_timeout(setting), Clients::is_idle)?;
+        runner.now() + 1 // the end is exclusive, and the last response must count
     } else {
-        runner.run_until(setting.warm_up + setting.length, |_| false)?;
+        runner.run_for(setting.warm_up + setting.length)?;
         runner.now()
     };
 
     // Read the counters before the wait below, so that they cover the same period as the responses.
     outcome.did = runner.finish_measurement()?;
     outcome.measured = (from, until.max(from + 1));
-    if is_counted {
-        runner.run_until(20 * max_delay, |_| false)?; // deliver the messages that no client is waiting for
+    if setting.is_counted() {
+        runner.run_for(20 * setting.network.longest())?; // deliver the messages that no client is waiting for
     }
+    Ok(())
+}
 
-    // Step 3: end the faults and compare the nodes' states.
+/// Step 3: ends the faults and compares the nodes' states.
+fn recover_and_compare_nodes<R: Runner>(
+    runner: &mut R,
+    setting: &Setting,
+    outcome: &mut Outcome,
+) -> Result<(), String> {
     runner.clients().stop_workload();
     runner.clear_faults();
     runner.start_nodes()?;
-    runner.run_until(8 * setting.timing.patience.min(10 * SECOND), Clients::is_idle)?;
+    runner.run_until(8 * capped_client_timeout(setting), Clients::is_idle)?;
     runner.clients().drop_backlog();
     outcome.given_up = runner.now();
 
-    let has_fast_heartbeats = setting.timing.heartbeat < SECOND;
-    if has_fast_heartbeats {
-        runner.run_until(10 * setting.timing.heartbeat, |_| false)?; // let lagging nodes learn the chosen values
+    if has_fast_heartbeats(setting) {
+        runner.run_for(10 * setting.timing.heartbeat)?; // let lagging nodes learn the chosen values
     }
-    runner.check_consistency(verdict)?;
+    runner.check_consistency(&mut outcome.verdict)
+}
 
-    // Step 4: crash all nodes, with the clients writing until just before. A node that doesn't wait for its disk loses
-    // only its latest writes, so only those can reveal the bug.
-    if has_fast_heartbeats || !is_counted {
+/// Step 4: crashes and restarts all nodes, and returns the keys to read back.
+fn crash_under_load<R: Runner>(runner: &mut R, setting: &Setting) -> Result<Vec<String>, String> {
+    // The clients write until just before the crash. A node that doesn't wait for its disk loses only its latest
+    // writes, so only those can reveal the bug.
+    if has_fast_heartbeats(setting) || !setting.is_counted() {
         runner.with_clients(Clients::resume_workload);
-        runner.run_until(setting.timing.heartbeat, |_| false)?;
+        runner.run_for(setting.timing.heartbeat)?;
     }
     let keys_to_read = runner.clients().recently_used_keys(MAX_FINAL_READS);
     runner.crash_all();
-    // The clients must stop writing, because a new value could overwrite one that was lost in the crash and hide the
-    // loss.
+
+    // The clients must stop writing, because a new value could overwrite one that was lost in the crash and hide
+    // the loss.
     runner.clients().abort_workload();
     runner.start_nodes()?;
-    runner.make_leader(leader)?;
+    runner.make_leader(NodeId(setting.leader))?;
+    Ok(keys_to_read)
+}
 
-    // Step 5: read the keys back, and check the history.
+/// Step 5: reads the keys back, and checks the history.
+fn read_back_and_check<R: Runner>(
+    runner: &mut R,
+    setting: &Setting,
+    keys_to_read: Vec<String>,
+    startup_timeout: Time,
+    verdict: &mut Verdict,
+) -> Result<(), String> {
     let mut all_responded = runner.run_until(startup_timeout, Clients::is_idle)?;
     runner.with_clients(|clients| clients.start_final_reads(keys_to_read));
+
     // Raft doesn't elect a node whose log is behind. With identical timers, the other nodes would then split their
     // votes in every term, so make each node campaign in turn.
     for node in NodeSet::first(setting.nodes.len() as u8) {
@@ -237,6 +278,14 @@ fn perform_steps<S: Runner>(runner: &mut S, setting: &Setting, outcome: &mut Out
     let history = runner.clients().history();
     *verdict = with_checked_history(take(verdict), history, runner.stop_flag())?;
     Ok(())
+}
+
+fn capped_client_timeout(setting: &Setting) -> Time {
+    setting.timing.patience.min(10 * SECOND)
+}
+
+const fn has_fast_heartbeats(setting: &Setting) -> bool {
+    setting.timing.heartbeat < SECOND
 }
 
 /// Returns an error if the run has been interrupted.

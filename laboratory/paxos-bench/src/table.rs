@@ -1,4 +1,5 @@
-//! Formats a scenario's results as a table for the terminal, with warnings about numbers that could mislead.
+//! Formats a scenario's results as a table for the terminal, with warnings about numbers that could mislead. Each row
+//! is a *point*: one protocol with one setting.
 
 use std::collections::BTreeMap;
 
@@ -29,13 +30,13 @@ impl Measured {
         }
 
         let setting = &self.cell.setting;
-        let names = &setting.network.regions;
+        let region_names = &setting.network.regions;
         let has_operations =
             |index: usize| self.runs.iter().any(|run| run.places.get(index).is_some_and(|times| !times.is_empty()));
 
         let mut latencies: Vec<(Region, f64)> = Vec::new();
         for (index, region) in setting.clients.iter().enumerate().filter(|(index, _)| has_operations(*index)) {
-            if latencies.iter().all(|(listed, _)| names[*listed] != names[*region]) {
+            if latencies.iter().all(|(listed, _)| region_names[*listed] != region_names[*region]) {
                 latencies.push((*region, self.number(&mean_of(|run| &run.places[index]))));
             }
         }
@@ -76,37 +77,7 @@ impl Experiment {
             lines.push(note.into());
         }
 
-        let columns = self.columns();
-        let points = &self.results.points;
-        let name_width = points.iter().map(|point| self.results.row_name(point).chars().count()).fold(44, usize::max);
-        let header: String =
-            columns.iter().map(|(_, heading)| format!("{heading:>0$}", column_width(heading))).collect();
-        lines.push(format!("\n{:name_width$}{header}", ""));
-
-        for point in points {
-            let name = self.results.row_name(point);
-            if !point.holds() {
-                lines.push(format!("{name:name_width$}  {}", point.why_in_short()));
-                continue;
-            }
-
-            let estimates: Vec<_> = columns
-                .iter()
-                .filter_map(|(name, heading)| Some((point.named(name, from_sending)?, heading)))
-                .collect();
-            let format_row = |value_of: fn(&Estimate) -> f64| -> String {
-                estimates
-                    .iter()
-                    .map(|(estimate, heading)| format_column(value_of(estimate), column_width(heading)))
-                    .collect()
-            };
-            lines.push(format!("{name:name_width$}{}", format_row(|estimate| estimate.value)));
-            if point.has_interval() {
-                let confidence = if point.runs.len() < 5 { "at least" } else { "95% confidence" };
-                let label = format!("  margin of error ({confidence})");
-                lines.push(format!("{label:name_width$}{}", format_row(Estimate::margin)));
-            }
-        }
+        lines.extend(self.header_and_rows(from_sending));
         lines.extend(self.detail_lines());
 
         let shown_warnings = self.results.warnings_in(Scope::Decisive);
@@ -119,6 +90,42 @@ impl Experiment {
             ));
         }
         lines.join("\n")
+    }
+
+    /// Returns the header and a row for each point, followed by its margins of error if it has any.
+    fn header_and_rows(&self, from_sending: bool) -> Vec<String> {
+        let columns = self.columns();
+        let points = &self.results.points;
+        let name_width =
+            points.iter().map(|point| self.results.row_name(point).chars().count()).fold(MIN_NAME_WIDTH, usize::max);
+        let header: String =
+            columns.iter().map(|(_, heading)| format!("{heading:>0$}", column_width(heading))).collect();
+        let mut lines = vec![format!("\n{:name_width$}{header}", "")];
+
+        for point in points {
+            let name = self.results.row_name(point);
+            if !point.holds() {
+                lines.push(format!("{name:name_width$}  {}", point.why_in_short()));
+                continue;
+            }
+
+            let estimates: Vec<_> = columns
+                .iter()
+                .filter_map(|(statistic, heading)| Some((point.named(statistic, from_sending)?, column_width(heading))))
+                .collect();
+            let format_row = |value_of: fn(&Estimate) -> f64| -> String {
+                estimates.iter().map(|(estimate, width)| format_column(value_of(estimate), *width)).collect()
+            };
+
+            lines.push(format!("{name:name_width$}{}", format_row(|estimate| estimate.value)));
+            if point.has_interval() {
+                // With very few runs, the computed interval is much too narrow.
+                let confidence = if point.runs.len() < 5 { "at least" } else { "95% confidence" };
+                let label = format!("  margin of error ({confidence})");
+                lines.push(format!("{label:name_width$}{}", format_row(Estimate::margin)));
+            }
+        }
+        lines
     }
 
     /// Returns the extra lines for a scenario with overrides: the latency in each region, and the outage in each run.
@@ -148,6 +155,8 @@ impl Experiment {
     fn columns(&self) -> Vec<(&'static str, &'static str)> {
         let any_point = |predicate: &dyn Fn(&Measured) -> bool| self.results.points.iter().any(predicate);
         let loses_leader = |(_, fault): &(_, Fault)| matches!(fault, Fault::CrashLeader | Fault::PowerOffLeader);
+        let has_many_outages =
+            |point: &Measured| point.runs.len() >= MIN_RUNS_FOR_GAP_P99 && point.cell.setting.last_failure().is_some();
 
         // Each entry has a statistic's name, its heading and whether to show it.
         let columns = [
@@ -158,13 +167,7 @@ impl Experiment {
             ("messages", "messages/op", true),
             ("syncs", "syncs/op", true),
             ("gap", "gap (ms)", true),
-            (
-                "gap-p99",
-                "gap p99 (ms)",
-                any_point(&|point| {
-                    point.runs.len() >= MIN_RUNS_FOR_GAP_P99 && point.cell.setting.last_failure().is_some()
-                }),
-            ),
+            ("gap-p99", "gap p99 (ms)", any_point(&has_many_outages)),
             ("leaderless", "no leader (ms)", any_point(&|point| point.cell.setting.faults.iter().any(loses_leader))),
             ("mean", "regional mean (ms)", any_point(&|point| point.cell.setting.clients.len() > 1)),
             ("conflicts", "conflicts (%)", any_point(&|point| point.cell.contender.orders_by_key())),
@@ -191,6 +194,7 @@ impl Results {
             |point: &Measured| point.runs.iter().map(|run| run.latency.len()).sum::<u64>() < MIN_OPERATIONS_FOR_P99;
         let fails_during_warm_up =
             |point: &Measured| point.cell.setting.failure_times().any(|at| at < point.cell.setting.warm_up);
+
         let few_operations_message = format!(
             "With fewer than {MIN_OPERATIONS_FOR_P99} operations, p99 is unreliable (increase --runs or length)"
         );
@@ -233,6 +237,7 @@ impl Results {
         for (point, remarks) in &remarks_by_point {
             for remark @ (sentence, point_details) in remarks {
                 let Cell { series, panel, .. } = &point.cell;
+                // The points on the same curve that this remark doesn't apply to.
                 let exceptions = || {
                     remarks_by_point.iter().filter(|(other, other_remarks)| {
                         other.cell.series == *series && !other_remarks.contains(remark)
@@ -278,6 +283,8 @@ fn column_width(heading: &str) -> usize {
     heading.len().max(11) + 2
 }
 
+/// The minimum width of the column with the row names, in characters.
+const MIN_NAME_WIDTH: usize = 44;
 /// With at least this many runs, a table shows the 99th percentile of their gaps instead of listing each one.
 const MIN_RUNS_FOR_GAP_P99: usize = 100;
 /// If a smaller percentage of operations completes in time, they are arriving faster than the store can serve them.

@@ -30,6 +30,7 @@ pub(crate) fn parse_range(text: &str) -> Option<(Time, Time)> {
     let (min_text, max_text) = text.split_once("..").or_else(|| text.split_once(['-', '–'])).unwrap_or((text, text));
     let max = parse_time(max_text)?;
     let (_, unit) = split_number(max_text).ok()?;
+
     // A lower bound without a unit takes the unit of the upper bound.
     let min = parse_time(min_text).or_else(|| parse_time(&format!("{min_text}{unit}")).filter(|min| *min <= max))?;
     Some((min, max))
@@ -38,9 +39,8 @@ pub(crate) fn parse_range(text: &str) -> Option<(Time, Time)> {
 /// Parses a whole number, such as `40` or `10k`.
 pub(crate) fn parse_count(text: &str) -> Result<u64, String> {
     let (number, unit) = split_number(text)?;
-    prefix_factor(unit)
-        .and_then(|factor| to_integer(number * factor))
-        .ok_or("expected a whole number, such as 40 or 10k".into())
+    let count = prefix_factor(unit).and_then(|factor| to_integer(number * factor));
+    count.ok_or("expected a whole number, such as 40 or 10k".into())
 }
 
 /// Parses a number of operations per second, such as `5000` or `10k/s`.
@@ -53,7 +53,7 @@ pub(crate) fn parse_rate(text: &str) -> Result<f64, String> {
 /// Parses a size, such as `4000`, `4kB` or `4KiB`.
 pub(crate) fn parse_bytes(text: &str) -> Result<u64, String> {
     let (number, unit) = split_number(text)?;
-    let size = byte_unit(unit).and_then(|unit| to_integer(number * unit));
+    let size = byte_unit(unit).and_then(|bytes_per_unit| to_integer(number * bytes_per_unit));
     size.ok_or("expected a whole number of bytes, such as 100, 4kB or 4KiB".into())
 }
 
@@ -75,7 +75,7 @@ pub(crate) fn parse_bandwidth(text: &str) -> Result<u64, String> {
 pub(crate) fn parse_percent(text: &str) -> Result<f64, String> {
     match split_number(text) {
         Ok((number, "" | "%")) if number <= 100.0 => Ok(number),
-        Err(error) if text.starts_with(|letter: char| letter.is_ascii_digit()) => Err(error),
+        Err(error) if text.starts_with(|character: char| character.is_ascii_digit()) => Err(error),
         _ => Err("expected a percentage from 0 to 100".into()),
     }
 }
@@ -94,9 +94,9 @@ pub(crate) fn parse_node(text: &str) -> Option<u8> {
 /// Splits a text into the number at its start and the unit that follows.
 fn split_number(text: &str) -> Result<(f64, &str), String> {
     let text = text.trim();
-    let end = text.rfind(|letter: char| letter.is_ascii_digit()).map_or(0, |last| last + 1);
-    let digits = text[..end].replace('_', "");
-    let unit = text[end..].trim_start_matches('.').trim();
+    let number_end = text.rfind(|character: char| character.is_ascii_digit()).map_or(0, |last| last + 1);
+    let digits = text[..number_end].replace('_', "");
+    let unit = text[number_end..].trim_start_matches('.').trim();
 
     // A comma may be a decimal comma or a thousands separator.
     let digits = match digits.split(',').collect::<Vec<_>>()[..] {

@@ -1,4 +1,5 @@
-//! Derives a run's timeouts, warm-up, fault times and length from its other settings.
+//! Derives a run's timeouts, warm-up, fault times and length from its other settings, and checks that its *window* (the
+//! period that is measured) is long enough.
 //!
 //! A scenario's times are chosen for its own network, disks and load. If a user makes any of those slower, the times
 //! must grow too. Otherwise a crash would happen during the warm-up, or the measurement would end before the first
@@ -18,64 +19,69 @@ pub(crate) struct ExplicitSettings {
     pub(crate) warm_up: bool,
     pub(crate) length: bool,
     pub(crate) faults: bool,
-    /// The data point's protocol, if the changes come from a user. A scenario's own times are the same for all
-    /// protocols.
+    /// The protocol to tailor the times to. With `None`, the times don't depend on the protocol.
     pub(crate) protocol: Option<Protocol>,
 }
 
 impl Setting {
-    /// Returns timeouts that suit this network and these disks. The current timeouts were chosen for the setting
-    /// `original`. If the election timeout were shorter than an election's messages and syncs, each election would be
-    /// interrupted by the next.
+    /// Returns timeouts that suit this network and these disks: either the current ones, which were chosen for
+    /// `original`, or a multiple of [`Timing::WAN`]. If the election timeout were shorter than an election's messages
+    /// and syncs, each election would be interrupted by the next.
     pub(crate) fn scaled_timing(&self, original: &Self) -> Timing {
         // Ignore delays that are injected as faults, because the run must show their effect under the normal timeouts.
         let max_delay = |setting: &Self| {
             setting.worst_delay().saturating_add(setting.links.iter().map(Flaw::delay).max().unwrap_or(0))
         };
+        // An election timeout must cover `delay_count` message delays, or four syncs if they take longer.
         let required_timeout = |setting: &Self, delay_count| {
-            max_delay(setting).saturating_mul(delay_count).max(setting.costs.sync.1.saturating_mul(4))
+            let (_, max_sync) = setting.costs.sync;
+            max_delay(setting).saturating_mul(delay_count).max(max_sync.saturating_mul(4))
         };
-        if required_timeout(self, 10) <= self.timing.election.0.max(required_timeout(original, 10)) {
+
+        let (min_election_timeout, _) = self.timing.election;
+        if required_timeout(self, 10) <= min_election_timeout.max(required_timeout(original, 10)) {
             return self.timing;
         }
 
-        let Timing { heartbeat, election, retry, patience } = Timing::WAN;
-        let factor = required_timeout(self, 8).div_ceil(election.0).max(1);
+        let Timing { heartbeat, election, retry, patience: client_timeout } = Timing::WAN;
+        let (min_wan_timeout, _) = election;
+        let factor = required_timeout(self, 8).div_ceil(min_wan_timeout).max(1);
         let scale = |time: Time| time.saturating_mul(factor);
         let scale_range = |(min, max)| (scale(min), scale(max));
         Timing {
             heartbeat: scale(heartbeat),
             election: scale_range(election),
             retry: scale_range(retry),
-            patience: scale(patience),
+            patience: scale(client_timeout),
         }
     }
 
-    /// Returns the client timeout that the bandwidth requires: eight times as long as one link takes to carry a write
-    /// from every client to all nodes. A client that timed out while its write was queued would retry it, and the
-    /// duplicates would saturate the link.
+    /// Returns the client timeout that the bandwidth requires, up to ten minutes: eight times as long as one link takes
+    /// to carry every client's write (a single write in an open loop) to all nodes. A client that timed out while its
+    /// write was queued would retry it, and the duplicates would saturate the link.
     pub(crate) fn client_timeout_for_bandwidth(&self) -> Time {
         let concurrent_writes = if self.is_open_loop() { 1.0 } else { self.workload.clients as f64 };
         let kilobytes = concurrent_writes * self.workload.payload as f64 / 1_000.0 * self.nodes.len() as f64;
-        round_up(((8.0 * kilobytes * self.costs.wire as f64) as Time).clamp(1, 600 * SECOND))
+        let timeout = (8.0 * kilobytes * self.costs.wire as f64) as Time;
+        round_up(timeout.clamp(1, 600 * SECOND))
     }
 
     /// Adjusts the warm-up, the fault times and the length to suit this setting. The current times were chosen for the
     /// setting `original`.
     pub(crate) fn with_scaled_window(self, original: &Self, explicit: ExplicitSettings) -> Self {
+        // If a failover now takes noticeably longer, spread the scenario's faults over a longer run.
         let failover_ratio = self.estimated_failover_time() as f64 / original.estimated_failover_time() as f64;
-        let stretch = if self.last_failure().is_some() && !explicit.faults && failover_ratio > 1.2 {
-            failover_ratio.ceil() as u64
-        } else {
-            1
-        };
+        let needs_stretching = self.last_failure().is_some() && !explicit.faults && failover_ratio > 1.2;
+        let stretch = if needs_stretching { failover_ratio.ceil() as u64 } else { 1 };
+
         let latency = self.estimated_latency();
         let latency_with_retries = explicit.protocol.map_or(1, |protocol| self.retry_factor(protocol)) * latency;
         let length_in_latencies =
             explicit.protocol.map_or(LENGTH_IN_LATENCIES, |protocol| self.length_in_latencies(protocol));
 
-        // Only a replicated log serves reads separately from writes.
-        let forms_client_groups = !matches!(explicit.protocol, Some(Protocol::Epaxos | Protocol::Cas));
+        // Only a replicated log serves reads separately from writes, so only it needs the warm-up for a mix of both.
+        let has_log = !matches!(explicit.protocol, Some(Protocol::Epaxos | Protocol::Cas));
+        let needs_mixed_warm_up = has_log && self.mixes_reads_and_writes() && !original.mixes_reads_and_writes();
         let warm_up = match self.workload.arrivals {
             _ if explicit.warm_up => self.warm_up,
             // The warm-up consumes a share of the operations, so keep that share the same.
@@ -83,56 +89,70 @@ impl Setting {
                 (original.warm_up as f64 * latency as f64 / original.estimated_latency().max(1) as f64) as Time
             }
             Arrivals::Counted(_) => original.warm_up * stretch,
-            Arrivals::Closed
-                if forms_client_groups && self.mixes_reads_and_writes() && !original.mixes_reads_and_writes() =>
-            {
-                (original.warm_up * stretch)
-                    .max(round_up(MIXED_WARM_UP_IN_LATENCIES * length_in_latencies / LENGTH_IN_LATENCIES * latency))
+            Arrivals::Closed if needs_mixed_warm_up => {
+                let warm_up_in_latencies = MIXED_WARM_UP_IN_LATENCIES * length_in_latencies / LENGTH_IN_LATENCIES;
+                (original.warm_up * stretch).max(round_up(warm_up_in_latencies * latency))
             }
-            _ => (original.warm_up * stretch)
-                .max(round_up(WARM_UP_IN_LATENCIES.min(length_in_latencies / 2) * latency_with_retries)),
+            _ => {
+                let warm_up_in_latencies = WARM_UP_IN_LATENCIES.min(length_in_latencies / 2);
+                (original.warm_up * stretch).max(round_up(warm_up_in_latencies * latency_with_retries))
+            }
         };
 
-        // A fault keeps its position within the warm-up or the measurement. A node that is slow from the start stays
-        // that way.
-        let reschedule = |(at, fault): &(Time, Fault)| match at.checked_sub(original.warm_up) {
-            _ if explicit.faults && explicit.warm_up || *at == 0 && !can_halt_cluster(fault) => (*at, fault.clone()),
-            Some(offset) => (warm_up + offset * stretch, fault.clone()),
-            None if explicit.faults => ((at + warm_up).saturating_sub(original.warm_up), fault.clone()),
-            None => ((at * stretch).min(warm_up), fault.clone()),
+        let reschedule = |(at, fault): &(Time, Fault)| {
+            // A node that is slow from the start stays that way.
+            let is_initial_condition = *at == 0 && !can_halt_cluster(fault);
+            let new_time = match at.checked_sub(original.warm_up) {
+                _ if explicit.faults && explicit.warm_up || is_initial_condition => *at,
+                // A fault during the measurement stays within the measurement.
+                Some(offset) => warm_up + offset * stretch,
+                // A fault during the warm-up happens no later than its end.
+                None if explicit.faults => (at + warm_up).saturating_sub(original.warm_up),
+                None => (at * stretch).min(warm_up),
+            };
+            (new_time, fault.clone())
         };
         let adjusted = Self { warm_up, faults: self.faults.iter().map(reschedule).collect(), ..self };
 
-        let length_for_load = match adjusted.workload.arrivals {
+        let min_length = adjusted.min_length(length_in_latencies, latency_with_retries);
+        let length = (original.length * stretch).max(round_up(min_length));
+        if explicit.length { adjusted } else { Self { length, ..adjusted } }
+    }
+
+    /// Returns the shortest measurement that suits the load, the faults and the message loss.
+    fn min_length(&self, length_in_latencies: u64, latency_with_retries: Time) -> Time {
+        let length_for_load = match self.workload.arrivals {
             Arrivals::Poisson(rate) | Arrivals::Constant(rate) => {
                 let time_for = |operations: f64| (operations / rate * SECOND as f64) as Time;
-                (LENGTH_IN_LATENCIES * latency_with_retries)
-                    .min(time_for(SUFFICIENT_OPERATIONS))
-                    .max(time_for(MIN_OPERATIONS_FOR_P99 as f64).min(60 * SECOND))
+                let length_for_delay =
+                    (LENGTH_IN_LATENCIES * latency_with_retries).min(time_for(SUFFICIENT_OPERATIONS));
+                let length_for_p99 = time_for(MIN_OPERATIONS_FOR_P99 as f64).min(60 * SECOND);
+                length_for_delay.max(length_for_p99)
             }
             Arrivals::Closed | Arrivals::Counted(_) => length_in_latencies * latency_with_retries,
         };
-        let length_for_faults = adjusted
-            .last_failure()
-            .map_or(0, |at| (at + 2 * adjusted.estimated_failover_time()).saturating_sub(warm_up));
-        let length = (original.length * stretch)
-            .max(round_up(length_for_load.max(length_for_faults).max(adjusted.length_for_loss())));
-        if explicit.length { adjusted } else { Self { length, ..adjusted } }
+        let length_for_faults =
+            self.last_failure().map_or(0, |at| (at + 2 * self.estimated_failover_time()).saturating_sub(self.warm_up));
+
+        length_for_load.max(length_for_faults).max(self.length_for_loss())
     }
 
     /// Returns the factor by which an operation in `protocol` can exceed the
     /// [estimated latency](Self::estimated_latency).
     fn retry_factor(&self, protocol: Protocol) -> Time {
         let Self { workload, costs, timing, .. } = self;
+        let (_, max_sync) = costs.sync;
+        let (_, max_backoff) = timing.retry;
         let collision_factor = 2 * self.nodes.len() as Time;
+
         match protocol {
             _ if protocol.has_leader() => 1,
             // EPaxos never needs more than two round trips, but it waits for more syncs and for conflicting commands.
-            Protocol::Epaxos if self.worst_delay() < costs.sync.1 => 3,
+            Protocol::Epaxos if self.worst_delay() < max_sync => 3,
             Protocol::Epaxos => 1 + Time::from(!workload.has_few_conflicts()),
             // A rare collision costs one backoff, and the measurement must be long enough for several of them.
             Protocol::Cas if workload.has_few_conflicts() => {
-                (timing.retry.1 / (4 * self.estimated_latency().max(1))).saturating_add(1).min(collision_factor)
+                (max_backoff / (4 * self.estimated_latency().max(1))).saturating_add(1).min(collision_factor)
             }
             _ => collision_factor,
         }
@@ -153,13 +173,14 @@ impl Setting {
         }
     }
 
-    /// Whether some clients read without a quorum and with almost no delay, while others wait for distant nodes.
+    /// Whether a closed loop consists almost entirely of reads that need no quorum, and some clients are far closer to
+    /// a node than the longest delay in the network.
     pub(crate) fn has_near_instant_reads(&self) -> bool {
         let delays = self.clients.iter().flat_map(|from| self.nodes.iter().map(|to| self.network.way(*from, *to)));
-        matches!(self.workload.read, Reads::Leased | Reads::Stale)
-            && self.workload.reads > 95.0
-            && !self.is_open_loop()
-            && delays.min().is_some_and(|nearest| 20 * nearest < self.network.longest() + self.max_link_delay())
+        let is_negligible = |delay: Time| 20 * delay < self.network.longest() + self.max_link_delay();
+        let mostly_reads_locally =
+            matches!(self.workload.read, Reads::Leased | Reads::Stale) && self.workload.reads > 95.0;
+        mostly_reads_locally && !self.is_open_loop() && delays.min().is_some_and(is_negligible)
     }
 
     fn mixes_reads_and_writes(&self) -> bool {
@@ -178,12 +199,13 @@ impl Setting {
         let response_interval = match self.workload.arrivals {
             Arrivals::Poisson(rate) | Arrivals::Constant(rate) => SECOND as f64 / rate,
             _ => {
-                Self { links, faults: Vec::new(), ..self.clone() }.estimated_latency() as f64
-                    / self.workload.clients as f64
+                let best_case = Self { links, faults: Vec::new(), ..self.clone() };
+                best_case.estimated_latency() as f64 / self.workload.clients as f64
             }
         };
-        (LOSSY_LENGTH_IN_TIMEOUTS * self.timing.election.1.min(MAX_ESTIMATE))
-            .min((4.0 * MAX_OPERATIONS * response_interval) as Time)
+
+        let max_length = (4.0 * MAX_OPERATIONS * response_interval) as Time;
+        (LOSSY_LENGTH_IN_TIMEOUTS * self.max_election_timeout()).min(max_length)
     }
 
     /// Rejects a measurement that ends before the nodes can have recovered from the last failure.
@@ -201,8 +223,9 @@ impl Setting {
         ))
     }
 
-    /// Rejects runs whose operations took a large fraction of the measurement. The number of operations would then
-    /// depend on exactly when the measurement started and ended.
+    /// Rejects runs that measured no operation, or whose operations took a large fraction of the measurement. The
+    /// number of operations would then depend on exactly when the measurement started and ended. Runs with a fault that
+    /// can halt the cluster are always accepted.
     pub(crate) fn check_runs(&self, runs: &[&Run]) -> Result<(), String> {
         if runs.iter().any(|run| run.latency.is_empty()) && self.last_failure().is_none() {
             let advice = if self.is_counted() { "use more operations or a shorter warm_up" } else { "increase length" };
@@ -218,6 +241,7 @@ impl Setting {
             // Once the first responses have arrived, operations finish as often as they start.
             Arrivals::Poisson(_) | Arrivals::Constant(_) => mean_latency.saturating_sub(self.warm_up),
         };
+
         if self.length >= MIN_LENGTH_IN_LATENCIES * boundary_error {
             return Ok(());
         }
@@ -239,48 +263,60 @@ impl Setting {
         self.faults.iter().filter(|(_, fault)| can_halt_cluster(fault)).map(|(at, _)| *at)
     }
 
-    /// Returns how many clients an open loop needs so that operations rarely wait for a free one.
+    /// Returns how many clients an open loop needs so that operations rarely wait for a free one, or 0 for a closed
+    /// loop.
     pub(crate) fn required_clients(&self) -> usize {
         let (Arrivals::Poisson(rate) | Arrivals::Constant(rate)) = self.workload.arrivals else { return 0 };
-        ((2.0 * rate * self.estimated_latency() as f64 / SECOND as f64) as usize).min(MAX_SESSIONS)
+        let operations_in_progress_with_margin = 2.0 * rate * self.estimated_latency() as f64 / SECOND as f64;
+        (operations_in_progress_with_margin as usize).min(MAX_SESSIONS)
     }
 
     /// Estimates the longest time that a client waits if no node fails: two round trips and two syncs. In a closed
     /// loop, this includes waiting for the other clients.
     pub(crate) fn estimated_latency(&self) -> Time {
         let costs = self.costs;
+        let (_, max_sync) = costs.sync;
         let node_count = self.nodes.len() as f64;
         let concurrent_operations = if self.is_open_loop() { 1.0 } else { self.workload.clients as f64 };
+
         let rounds = (concurrent_operations / (self.pipeline as f64 * self.batch as f64)).ceil();
         let all_links_penalty = self.link_penalty(self.links.iter().filter(|flaw| flaw.link.is_none()));
-        let round_time = 4.0 * self.worst_delay() as f64 + 2.0 * costs.sync.1 as f64 + all_links_penalty;
+        let round_time = 4.0 * self.worst_delay() as f64 + 2.0 * max_sync as f64 + all_links_penalty;
 
         let kilobytes = self.workload.payload as f64 / 1_000.0;
         let byte_cost = kilobytes * node_count * (costs.wire as f64 + costs.kilobyte as f64 + costs.written as f64);
         let step_cost = (costs.step as f64 + costs.send as f64) * (1.0 + node_count / self.batch as f64);
         let processing_time = concurrent_operations * (byte_cost + step_cost + costs.client as f64);
 
+        let base_latency = (round_time * rounds).max(processing_time);
+
+        // A slow node may not delay any operation, so it extends the run only as far as the operations still fit in
+        // memory.
         let slowdown = |(_, fault): &(Time, Fault)| match fault {
             Fault::Slow(_, factor) | Fault::SlowDisk(_, factor) => f64::from(*factor),
             _ => 1.0,
         };
-        // A slow node may not delay any operation, so it extends the run only as far as the operations still fit in
-        // memory.
         let max_slowdown = self.faults.iter().map(slowdown).fold(1.0, f64::max);
         let max_stretch = (MAX_OPERATIONS / (LENGTH_IN_LATENCIES as f64 * self.workload.clients as f64)).max(1.0);
-        let base_latency = (round_time * rounds).max(processing_time);
+        let with_slow_nodes = base_latency * max_slowdown.min(max_stretch);
 
         // The same applies to a single impaired link, unless a fixed rate limits the number of operations.
         let with_flaws = base_latency + self.link_penalty(self.flaws()) - all_links_penalty;
         let with_flaws = if self.is_open_loop() { with_flaws } else { with_flaws.min(base_latency * max_stretch) };
-        (base_latency * max_slowdown.min(max_stretch)).max(with_flaws).min(MAX_ESTIMATE as f64) as Time
+
+        with_slow_nodes.max(with_flaws).min(MAX_ESTIMATE as f64) as Time
     }
 
-    /// Estimates how much the worst of these link impairments adds to a round trip. A lost message costs a timeout.
+    /// Estimates how much the highest delay and the highest loss among `flaws` add to a round trip. A lost message
+    /// costs an election timeout.
     fn link_penalty<'a>(&self, flaws: impl Iterator<Item = &'a Flaw>) -> f64 {
-        let (delay, loss) =
-            flaws.fold((0, 0.0), |(delay, loss), flaw| (flaw.delay().max(delay), flaw.loss().max(loss)));
-        2.0 * delay as f64 + loss * self.timing.election.1.min(MAX_ESTIMATE) as f64
+        let mut max_delay = 0;
+        let mut max_loss = 0.0;
+        for flaw in flaws {
+            max_delay = flaw.delay().max(max_delay);
+            max_loss = flaw.loss().max(max_loss);
+        }
+        2.0 * max_delay as f64 + max_loss * self.max_election_timeout() as f64
     }
 
     /// Estimates the longest time from a leader crash until clients receive responses again.
@@ -289,7 +325,12 @@ impl Setting {
             self.faults.iter().any(|(_, fault)| matches!(fault, Fault::PowerOff(_) | Fault::PowerOffLeader));
         // A power failure doesn't close the connections, so the clients have to time out.
         let client_timeout = if has_power_failure { self.timing.patience } else { 0 };
-        self.timing.election.1.min(MAX_ESTIMATE) + client_timeout.min(MAX_ESTIMATE) + self.estimated_latency()
+        self.max_election_timeout() + client_timeout.min(MAX_ESTIMATE) + self.estimated_latency()
+    }
+
+    fn max_election_timeout(&self) -> Time {
+        let (_, max_timeout) = self.timing.election;
+        max_timeout.min(MAX_ESTIMATE)
     }
 
     /// Returns the one-way delay of a slow message between the most distant regions.
@@ -308,7 +349,7 @@ impl Setting {
     }
 }
 
-/// Whether a fault can halt the cluster.
+/// Whether a fault can halt the cluster. An impaired link counts only if it loses every message.
 const fn can_halt_cluster(fault: &Fault) -> bool {
     if let Fault::Link(flaw) = fault {
         return flaw.loss() >= 1.0;
@@ -334,22 +375,24 @@ pub(crate) fn format_time(time: Time) -> String {
     format!("{:?}", Duration::from_nanos(time)).replace('µ', "u")
 }
 
-/// The default warm-up, as a multiple of an operation's latency.
+/// The usual minimum warm-up, as a multiple of an operation's latency.
 const WARM_UP_IN_LATENCIES: u64 = 5;
-/// The default length of the measurement, as a multiple of an operation's latency.
+/// The usual minimum length of the measurement, as a multiple of an operation's latency.
 const LENGTH_IN_LATENCIES: u64 = 50;
 /// The warm-up for a mix of reads and writes. Clients that receive their responses together also send their next
 /// requests together, but with such a mix these groups take a long time to form.
 const MIXED_WARM_UP_IN_LATENCIES: u64 = 150;
 /// With message loss, a measurement lasts at least this many election timeouts, memory permitting.
 const LOSSY_LENGTH_IN_TIMEOUTS: u64 = 5;
-/// A measurement is rejected if it is shorter than this multiple of an operation's latency.
+/// A closed-loop measurement is rejected if it is shorter than this multiple of the measured mean latency. In an open
+/// loop, only the part of that latency that exceeds the warm-up counts.
 const MIN_LENGTH_IN_LATENCIES: u64 = 10;
 /// The minimum number of operations for a meaningful 99th percentile.
 pub(crate) const MIN_OPERATIONS_FOR_P99: u64 = 500;
-/// In an open loop, a long delay extends a run only until it contains this many operations.
+/// A long delay extends an open loop only until it contains this many operations. A closed loop aims for twice as many.
 const SUFFICIENT_OPERATIONS: f64 = 5_000.0;
-/// A slow node extends a run at most to the time that this many operations would take without it.
+/// A slow node or link extends a run at most to the time that this many operations would take without it. Message loss
+/// may extend it to four times that.
 const MAX_OPERATIONS: f64 = 50_000.0;
-/// Caps every estimate at one day, so that their sums can't overflow.
+/// Caps the estimated latency and each timeout in an estimate at one day, so that their sums can't overflow.
 const MAX_ESTIMATE: Time = 24 * 60 * 60 * SECOND;

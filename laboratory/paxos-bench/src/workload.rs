@@ -71,7 +71,8 @@ pub enum Reads {
 impl Workload {
     /// Whether at most about a tenth of the operations run concurrently with another operation on the same key.
     pub(crate) fn has_few_conflicts(&self) -> bool {
-        self.conflict == 0.0 && (self.private || self.zipf == 0.0 && 10 * self.clients as u64 <= self.keys)
+        let has_plenty_of_keys = || self.zipf == 0.0 && self.keys >= 10 * self.clients as u64;
+        self.conflict == 0.0 && (self.private || has_plenty_of_keys())
     }
 
     /// Returns the number of keys that each client picks from, not counting the shared key.

@@ -95,13 +95,19 @@ fn print_settings(scenario_name: &str) {
 fn list_scenarios_and_protocols(as_json: bool) {
     if as_json {
         let scenarios = scenarios().iter().map(|scenario| {
-            json!({ "name": scenario.name, "title": scenario.title, "asks": scenario.asks, "expects": scenario.expects,
-                "paper": scenario.paper() })
+            json!({
+                "name": scenario.name,
+                "title": scenario.title,
+                "asks": scenario.asks,
+                "expects": scenario.expects,
+                "paper": scenario.paper(),
+            })
         });
         let protocols = contenders()
             .iter()
             .map(|contender| json!({ "name": contender.name, "title": contender.title, "about": contender.about }));
-        return say(json!({ "scenarios": scenarios.collect::<Vec<_>>(), "protocols": protocols.collect::<Vec<_>>() }));
+        say(json!({ "scenarios": scenarios.collect::<Vec<_>>(), "protocols": protocols.collect::<Vec<_>>() }));
+        return;
     }
 
     say("Scenarios");
@@ -117,25 +123,28 @@ fn list_scenarios_and_protocols(as_json: bool) {
 
 /// Implements `bench run`, which measures the named scenarios (or all of them) and writes a report.
 fn run_scenarios(flags: &Run) -> anyhow::Result<ExitCode> {
+    let options = &flags.how;
     let named_scenarios: Vec<_> = flags.scenarios.iter().map(|name| find_scenario(name)).collect();
     let selected: Vec<&Scenario> =
         if named_scenarios.is_empty() { scenarios().iter().collect() } else { named_scenarios };
     let protocols = flags.protocols.as_deref().map(find_protocols).filter(|contenders| !contenders.is_empty());
 
     // Validate the options for every scenario before the first run starts.
-    let plans = selected.into_iter().map(|scenario| plan(scenario, &flags.how, protocols.as_deref()));
+    let plans = selected.into_iter().map(|scenario| plan(scenario, options, protocols.as_deref()));
     let plans = plans.collect::<anyhow::Result<Vec<_>>>()?;
-    let baseline = flags.how.baseline.as_deref().map(Baseline::open).transpose()?;
-    let report_directory =
-        ReportDirectory::open(&flags.out, planning::data_directory(&flags.how).unwrap_or_else(|| flags.out.clone()))?;
 
-    let (experiments, conditions, was_interrupted) =
-        measure_scenarios(plans, &flags.how, Some(&report_directory), baseline.as_ref(), print_summary)?;
+    let baseline = options.baseline.as_deref().map(Baseline::open).transpose()?;
+    let data_directory = planning::data_directory(options).unwrap_or_else(|| flags.out.clone());
+    let report_directory = ReportDirectory::open(&flags.out, data_directory)?;
+
+    let Measurements { experiments, conditions, was_interrupted } =
+        measure_scenarios(plans, options, Some(&report_directory), baseline.as_ref(), print_summary)?;
 
     let report_path = flags.out.join("report.html");
-    if flags.how.json {
+    if options.json {
+        let from_sending = false;
         let scenarios: Vec<_> =
-            experiments.iter().map(|experiment| to_json(experiment, false, baseline.as_ref())).collect();
+            experiments.iter().map(|experiment| to_json(experiment, from_sending, baseline.as_ref())).collect();
         let report_path = report_path.display().to_string();
         say(json!({ "report": report_path, "valid": conditions, "scenarios": scenarios, "stopped": was_interrupted }));
     } else {
@@ -149,28 +158,32 @@ fn run_scenarios(flags: &Run) -> anyhow::Result<ExitCode> {
     }
 
     // With --quick, a busy machine isn't an error, although the report still mentions it.
-    let required_conditions = if flags.how.quick { &[][..] } else { &conditions };
+    let required_conditions = if options.quick { &[][..] } else { &conditions };
     Ok(exit_code(&experiments, required_conditions, was_interrupted))
 }
 
+struct Measurements {
+    experiments: Vec<Experiment>,
+    /// The report's validity conditions, such as that the machine was idle. Empty if there is no report.
+    conditions: Vec<Claim>,
+    was_interrupted: bool,
+}
+
 /// Measures the planned scenarios in turn, and prints each one's results with `print` unless JSON was requested.
-///
-/// Returns the results, the report's validity conditions (none without a report), and whether the user interrupted the
-/// command.
 fn measure_scenarios(
     plans: Vec<Plan>,
     options: &ScenarioOptions,
     report_directory: Option<&ReportDirectory>,
     baseline: Option<&Baseline>,
     print: impl Fn(&Experiment),
-) -> anyhow::Result<(Vec<Experiment>, Vec<Claim>, bool)> {
+) -> anyhow::Result<Measurements> {
     let stop = stop_on_interrupt()?;
     let mut experiments = Vec::new();
     let mut conditions = Vec::new();
 
     for planned in plans {
-        let experiment =
-            planning::execute(planned, options, report_directory.map(|directory| &directory.archive), &stop)?;
+        let archive = report_directory.map(|directory| &directory.archive);
+        let experiment = planning::execute(planned, options, archive, &stop)?;
         if !options.json {
             print(&experiment);
             if let Some(baseline) = baseline {
@@ -188,7 +201,7 @@ fn measure_scenarios(
         }
     }
 
-    Ok((experiments, conditions, stop.load(Relaxed)))
+    Ok(Measurements { experiments, conditions, was_interrupted: stop.load(Relaxed) })
 }
 
 /// Implements `bench compare`, which measures the given protocols in one scenario and prints a table. With
@@ -213,7 +226,7 @@ fn compare(
         .transpose()?;
 
     let print_table = |experiment: &Experiment| say(experiment.table(from_sending));
-    let (experiments, _, was_interrupted) =
+    let Measurements { experiments, was_interrupted, .. } =
         measure_scenarios(vec![planned], options, report_directory.as_ref(), baseline.as_ref(), print_table)?;
 
     if options.json {

@@ -22,15 +22,7 @@ pub(super) fn run(flags: &Place) -> anyhow::Result<ExitCode> {
 
     let text = read_file(&flags.file, MAX_TEXT).map_err(|error| invalid(format!("cannot read {file}: {error}")))?;
     let round_trips = RoundTrips::read(&text).map_err(|error| invalid(format!("{file}: {error}")))?;
-    let Selection { network, nodes, clients, warnings, .. } =
-        round_trips.select(&flags.nodes, &flags.clients).map_err(|error| {
-            // Selecting fewer nodes can't help if the error comes from --clients-at.
-            let is_about_nodes =
-                flags.nodes.is_empty() && round_trips.select(&[], &[]).is_err_and(|other_error| other_error == error);
-            let advice =
-                if is_about_nodes { "\nhelp: correct the file, or select locations with --nodes-at" } else { "" };
-            invalid(format!("{file}: {error}{advice}"))
-        })?;
+    let Selection { network, nodes, clients, warnings, .. } = select_locations(&round_trips, flags)?;
 
     if nodes.len() > MAX_NODES {
         let message = format!(
@@ -41,7 +33,9 @@ pub(super) fn run(flags: &Place) -> anyhow::Result<ExitCode> {
         return Err(invalid(message).into());
     }
 
-    if flags.figure.canonicalize().is_ok_and(|figure| flags.file.canonicalize().is_ok_and(|file| file == figure)) {
+    let overwrites_input =
+        flags.figure.canonicalize().is_ok_and(|output| flags.file.canonicalize().is_ok_and(|input| input == output));
+    if overwrites_input {
         let message =
             format!("the figure would overwrite the input file {file}\nhelp: specify another file with --out");
         return Err(invalid(message).into());
@@ -61,6 +55,7 @@ pub(super) fn run(flags: &Place) -> anyhow::Result<ExitCode> {
             figure.command += &format!(" {flag} '{}'", locations.join(","));
         }
     }
+
     let svg = if flags.bare { figure.bare_svg() } else { figure.svg() };
     fs::write(&flags.figure, svg).with_context(|| format!("cannot write {}", flags.figure.display()))?;
 
@@ -93,6 +88,18 @@ pub(super) fn run(flags: &Place) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
+/// Selects the locations of the nodes and the clients that the flags list.
+fn select_locations(round_trips: &RoundTrips, flags: &Place) -> anyhow::Result<Selection> {
+    let file = flags.file.display();
+    round_trips.select(&flags.nodes, &flags.clients).map_err(|error| {
+        // Selecting fewer nodes can't help if the error comes from --clients-at.
+        let is_about_nodes =
+            flags.nodes.is_empty() && round_trips.select(&[], &[]).is_err_and(|other_error| other_error == error);
+        let advice = if is_about_nodes { "\nhelp: correct the file, or select locations with --nodes-at" } else { "" };
+        invalid(format!("{file}: {error}{advice}")).into()
+    })
+}
+
 /// Prints one row for each leader location, with its mean and highest latency and the latency at each client location.
 fn print_ranking(ranking: &[Placement], client_locations: &[&str]) {
     let headings = [&["mean", "slowest"], client_locations].concat();
@@ -100,7 +107,7 @@ fn print_ranking(ranking: &[Placement], client_locations: &[&str]) {
     let leader_width = ranking.iter().map(|placement| placement.leader.chars().count()).fold(9, usize::max);
 
     let header: String =
-        headings.iter().zip(column_widths()).map(|(title, width)| format!("{title:>width$}")).collect();
+        headings.iter().zip(column_widths()).map(|(heading, width)| format!("{heading:>width$}")).collect();
     say(format!("    {:leader_width$}{header}", "leader in"));
 
     for (rank, Placement { leader, mean, slowest, latencies }) in (1..).zip(ranking) {

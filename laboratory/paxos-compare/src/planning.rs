@@ -30,20 +30,20 @@ fn format_options(options: &ScenarioOptions, protocols: Option<&[&'static Conten
         protocols.map(|contenders| contenders.iter().map(|contender| contender.name).collect::<Vec<_>>().join(","));
     let environment = options.on.and_then(|environment| Some(environment.to_possible_value()?.get_name().to_owned()));
 
-    let with_values = [
+    let valued_options = [
         ("--protocols", protocol_names),
         ("--runs", options.seeds.map(|seeds| seeds.to_string())),
         ("--seed", (options.first_seed > 0).then(|| options.first_seed.to_string())),
         ("--on", environment),
         ("--schedule", options.faults.as_ref().map(|file| file.display().to_string())),
     ];
-    let with_values = with_values.into_iter().filter_map(|(name, value)| Some(format!(" {name} {}", value?)));
+    let valued_options = valued_options.into_iter().filter_map(|(name, value)| Some(format!(" {name} {}", value?)));
 
-    let changes = options.changes.iter().map(|change| format!(" --set '{change}'"));
+    let overrides = options.changes.iter().map(|change| format!(" --set '{change}'"));
     let flags = [(options.quick, " --quick"), (options.not_durable, " --not-durable")];
     let flags = flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, name)| name.to_owned());
 
-    flags.chain(with_values).chain(changes).collect()
+    flags.chain(valued_options).chain(overrides).collect()
 }
 
 /// Returns the backend that runs the scenario: the one requested with `--on`, or else the scenario's default.
@@ -96,8 +96,9 @@ pub(super) fn plan(
     let checks_expected_results = protocols.is_none() && is_unmodified(options) && is_reliable;
 
     let (quick_seeds, full_seeds) = scenario.seeds;
-    let seeds = options.seeds.unwrap_or(if options.quick { quick_seeds } else { full_seeds });
-    Ok((scenario, Results::new(cells, backend, seeds, checks_expected_results, &format_options(options, protocols))))
+    let run_count = options.seeds.unwrap_or(if options.quick { quick_seeds } else { full_seeds });
+    let typed_options = format_options(options, protocols);
+    Ok((scenario, Results::new(cells, backend, run_count, checks_expected_results, &typed_options)))
 }
 
 /// Executes a plan, showing a progress bar on the terminal. With an `archive` of earlier results, it performs only the
@@ -108,7 +109,8 @@ pub(super) fn execute(
     archive: Option<&Archive>,
     stop: &AtomicBool,
 ) -> anyhow::Result<Experiment> {
-    let progress = bar(&scenario.name, "runs", results.points.len() as u64 * results.seeds, options.json);
+    let total_runs = results.points.len() as u64 * results.seeds;
+    let progress = bar(&scenario.name, "runs", total_runs, options.json);
     let seeds = options.first_seed..options.first_seed + results.seeds;
     if let Some(archive) = archive {
         archive.resume(scenario, &mut results, &seeds);
@@ -122,6 +124,7 @@ pub(super) fn execute(
     // The expected results can't be checked if some runs are missing.
     results.whole &= !stop.load(Relaxed);
     let experiment = Experiment::new(scenario, results);
+
     if let Some(archive) = archive
         && let Some(moved_to) = archive.save(&experiment).context("cannot save the results")?
     {

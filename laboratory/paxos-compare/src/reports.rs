@@ -7,6 +7,9 @@ use paxos_bench::{Archive, Claim, Difference, Experiment, Measured, Pulse, chang
 use paxos_quick::output::{on_stderr, say};
 use serde_json::{Value, json};
 
+/// The minimum width of the column with the row names, in characters.
+const MIN_NAME_WIDTH: usize = 44;
+
 /// The directory that a command writes its report to.
 pub(super) struct ReportDirectory {
     path: PathBuf,
@@ -41,15 +44,15 @@ impl ReportDirectory {
         let speed_after = Pulse::take(&self.data_directory);
         let write_error = || format!("cannot write to {}", self.path.display());
         let _lock = self.archive.lock().with_context(write_error)?;
-        let saved = self.archive.all(warn_unreadable);
+        let saved_experiments = self.archive.all(warn_unreadable);
 
         let conditions = validity(current, &self.speed_before, &speed_after);
-        let mut report = report(&saved, paxos_bench::facts_of(paxos_quick::version::commit()), &conditions);
+        let mut report = report(&saved_experiments, paxos_bench::facts_of(paxos_quick::version::commit()), &conditions);
 
         let is_earlier =
             |experiment: &&Experiment| current.iter().all(|latest| latest.scenario.name != experiment.scenario.name);
         let earlier_scenarios: Vec<_> =
-            saved.iter().filter(is_earlier).map(|experiment| experiment.scenario.name.as_str()).collect();
+            saved_experiments.iter().filter(is_earlier).map(|experiment| experiment.scenario.name.as_str()).collect();
         if !earlier_scenarios.is_empty() {
             report.lead.push(format!(
                 "The validity conditions below don't cover these scenarios, which were measured by earlier \
@@ -58,7 +61,7 @@ impl ReportDirectory {
             ));
         }
 
-        paxos_bench::write(&self.path, &saved, &report, (&self.speed_before, &speed_after))
+        paxos_bench::write(&self.path, &saved_experiments, &report, (&self.speed_before, &speed_after))
             .with_context(write_error)?;
         Ok(conditions)
     }
@@ -105,7 +108,7 @@ impl Baseline {
         say(format!("\nChange from the baseline in {path}, with 95% confidence intervals:"));
         let results = &experiment.results;
         let name_width =
-            results.points.iter().map(|point| results.row_name(point).chars().count()).fold(44, usize::max);
+            results.points.iter().map(|point| results.row_name(point).chars().count()).fold(MIN_NAME_WIDTH, usize::max);
 
         for point in &results.points {
             let differences = changes(earlier, point);
@@ -114,12 +117,13 @@ impl Baseline {
                 say(format!("  {row_name:name_width$} nothing to compare with"));
             }
 
-            for Difference { name, before, now, percent, low, high, change } in differences {
-                let (name, unit) = if name == "answered" { ("throughput", " ops/s") } else { (name, " ms") };
+            for Difference { name: statistic, before, now, percent, low, high, change } in differences {
+                let (quantity, unit) =
+                    if statistic == "answered" { ("throughput", " ops/s") } else { (statistic, " ms") };
                 // A single run has no confidence interval.
                 let interval = if low.is_finite() { format!(" ({low:+.1}% to {high:+.1}%)") } else { String::new() };
                 let numbers = format!("{before:.2} to {now:.2}{unit}: {percent:+.1}%{interval}");
-                say(format!("  {row_name:name_width$} {name:10} {numbers}, {}", change.name()));
+                say(format!("  {row_name:name_width$} {quantity:10} {numbers}, {}", change.name()));
             }
         }
     }

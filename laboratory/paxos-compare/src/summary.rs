@@ -16,9 +16,11 @@ const LEGEND: &str = "Columns: median, p90 and p99 are latencies. messages/op an
 /// Prints whether each of the scenario's expected results held, followed by any invalid points and warnings.
 pub(super) fn print_summary(experiment: &Experiment) {
     say(format!("{}: {}", experiment.scenario.name, experiment.scenario.title));
+
     // A scenario that the user has modified has no expected results, so print its measurements instead.
     if experiment.shown.claims.is_empty() {
-        say(experiment.table(false));
+        let from_sending = false;
+        say(experiment.table(from_sending));
         say(LEGEND);
         return;
     }
@@ -26,8 +28,8 @@ pub(super) fn print_summary(experiment: &Experiment) {
     if let Some(paper) = experiment.scenario.paper() {
         say(format!("  {paper}"));
     }
-    for Claim { says, held, found } in &experiment.shown.claims {
-        say(format!("  {:3}  {says}: {found}", if *held { "yes" } else { "no" }));
+    for Claim { says: statement, held, found: measured_values } in &experiment.shown.claims {
+        say(format!("  {:3}  {statement}: {measured_values}", if *held { "yes" } else { "no" }));
     }
 
     for point in experiment.results.points.iter().filter(|point| !point.holds()) {

@@ -30,15 +30,17 @@ use crate::{Time, steps::node_index};
 
 type NodeConnection = Connection<Ask, Reply>;
 
+/// Holds the connection to one node, or `None` while it is being established.
+type ConnectionSlot = Arc<Mutex<Option<NodeConnection>>>;
+
 /// One connection to each node. While a connection is broken, requests to its node fail immediately and a background
 /// task reconnects.
 pub(super) struct Connections {
     runtime: Handle,
     responses: UnboundedSender<Response>,
-    /// The requests that are waiting for the next flush, each with its recipient and token.
+    /// The requests that are waiting for the next flush, each with its recipient and the token that identifies it.
     unsent: Vec<(NodeId, u64, Ask)>,
-    /// The connection to each node, or `None` while it is being established.
-    connections: Vec<Arc<Mutex<Option<NodeConnection>>>>,
+    connections: Vec<ConnectionSlot>,
     config: Arc<Config>,
     /// The connection thread's directory in `/proc`, if the operating system has one.
     thread_path: Option<PathBuf>,
@@ -47,8 +49,8 @@ pub(super) struct Connections {
 }
 
 async fn connect(config: &Config, node: NodeId) -> Result<NodeConnection, ClientError> {
-    NodeConnection::connect(config.nodes[&node], &config.cluster, config.key.as_ref(), Instant::now() + CONNECT_TIMEOUT)
-        .await
+    let deadline = Instant::now() + CONNECT_TIMEOUT;
+    NodeConnection::connect(config.nodes[&node], &config.cluster, config.key.as_ref(), deadline).await
 }
 
 impl Connections {
@@ -56,6 +58,7 @@ impl Connections {
     pub(super) fn new(config: &Config, to_clients: Sender<Vec<Response>>) -> Result<Self, String> {
         let start_error = |error| format!("cannot start the thread for the clients' connections: {error}");
         let runtime = Builder::new_current_thread().enable_all().build().map_err(start_error)?;
+
         let (_shutdown, shutdown_signal) = oneshot::channel::<()>();
         let handle = runtime.handle().clone();
         let (responses, response_receiver) = unbounded_channel();
@@ -75,12 +78,12 @@ impl Connections {
     }
 
     pub(super) fn connect_all(&self) -> Result<(), String> {
-        for (&node, shared) in self.config.nodes.keys().zip(&self.connections) {
+        for (&node, slot) in self.config.nodes.keys().zip(&self.connections) {
             // Try twice, because the node closes the connection if the machine stalls during the handshake.
             let try_connect = || self.runtime.block_on(connect(&self.config, node));
             let result = try_connect().or_else(|_| try_connect());
             let connection = result.map_err(|error| format!("cannot connect to {node}: {error}"))?;
-            *shared.lock().expect("the lock is not poisoned") = Some(connection);
+            *slot.lock().expect("the lock is not poisoned") = Some(connection);
         }
         Ok(())
     }
@@ -107,9 +110,10 @@ impl Connections {
         let config = Arc::clone(&self.config);
         self.runtime.spawn(async move {
             for (node, token, request) in requests {
-                let shared = &connections[node_index(node)];
+                let slot = &connections[node_index(node)];
                 let responses = responses.clone();
-                let mut guard = shared.lock().expect("the lock is not poisoned");
+                let mut guard = slot.lock().expect("the lock is not poisoned");
+
                 if let Some(connection) = guard.as_ref().filter(|connection| !connection.is_over()) {
                     let response = connection.ask(&request);
                     tokio::spawn(async move {
@@ -120,7 +124,7 @@ impl Connections {
 
                 // The connection is down. The first request that notices this starts the reconnection.
                 if guard.take().is_some() {
-                    tokio::spawn(reconnect(Arc::clone(shared), Arc::clone(&config), node));
+                    tokio::spawn(reconnect(Arc::clone(slot), Arc::clone(&config), node));
                 }
                 let _ = responses.send((node, token, None)); // the run may be over
             }
@@ -138,10 +142,10 @@ async fn forward_responses(mut responses: UnboundedReceiver<Response>, to_client
 }
 
 /// Reconnects to a node as soon as it is up again.
-async fn reconnect(shared: Arc<Mutex<Option<NodeConnection>>>, config: Arc<Config>, node: NodeId) {
+async fn reconnect(slot: ConnectionSlot, config: Arc<Config>, node: NodeId) {
     loop {
         if let Ok(connection) = connect(&config, node).await {
-            *shared.lock().expect("the lock is not poisoned") = Some(connection);
+            *slot.lock().expect("the lock is not poisoned") = Some(connection);
             return;
         }
         tokio::time::sleep(RECONNECT_DELAY).await;

@@ -59,15 +59,16 @@ impl Processes {
         }
         check_supported(contender, setting)?;
 
-        let Setting { batch, timing, .. } = Setting::default();
+        let Setting { batch, timing: default_timing, .. } = Setting::default();
         let node_timeouts = |Timing { heartbeat, election, retry, .. }: Timing| (heartbeat, election, retry);
+
         if setting.batch != batch {
             return Err(format!("real processes always use batches of at most {batch} commands"));
         }
         if setting.pipeline > 64 {
             return Err("real processes support a pipeline of at most 64 batches. Use --on threads".into());
         }
-        if node_timeouts(setting.timing) != node_timeouts(timing) {
+        if node_timeouts(setting.timing) != node_timeouts(default_timing) {
             return Err("real processes always use the timeouts for a local network. Use --set timing.heartbeat=40ms \
                  --set timing.election=200ms..400ms --set timing.retry=40ms..120ms"
                 .into());
@@ -131,9 +132,10 @@ impl ProcessCluster {
         )?;
 
         let has_leader = protocol.has_leader();
-        let leases_flag = (has_leader && setting.has_leases()).then_some("--leases");
-        cluster.options =
-            contender.cluster.into_iter().flatten().copied().chain(leases_flag).map(str::to_owned).collect();
+        cluster.options = contender.cluster.into_iter().flatten().copied().map(str::to_owned).collect();
+        if has_leader && setting.has_leases() {
+            cluster.options.push("--leases".to_owned());
+        }
         cluster.options.push(format!("--pipeline={}", setting.pipeline));
 
         let config = cluster.config();
@@ -141,6 +143,7 @@ impl ProcessCluster {
         let remote = events.remote();
         let mut supervisor = Supervisor::new(cluster, events)?;
         program.clone_into(&mut supervisor.program);
+
         Ok(Self {
             supervisor,
             remote,
@@ -202,7 +205,7 @@ impl Cluster for ProcessCluster {
         let deadline = Instant::now() + STEP_TIMEOUT;
         loop {
             match transfer(&self.config, node, deadline) {
-                Err(_) if Instant::now() < deadline => thread::sleep(Duration::from_millis(100)),
+                Err(_) if Instant::now() < deadline => thread::sleep(TRANSFER_RETRY_DELAY),
                 result => return result.map(drop).map_err(|error| error.to_string()),
             }
         }
@@ -226,7 +229,9 @@ impl Cluster for ProcessCluster {
     fn counter_reader(&mut self, node: NodeId) -> CounterReader {
         // `crash` consumes the exits that it causes, so any exit that is still queued was unexpected.
         while let Ok(exited) = self.handle_next_event(Instant::now()) {
-            self.unexpected_exits.extend(exited.map(|node| (node, self.supervisor.cluster.last_words(node))));
+            if let Some(exited_node) = exited {
+                self.unexpected_exits.insert(exited_node, self.supervisor.cluster.last_words(exited_node));
+            }
         }
 
         let config = self.config.clone();
@@ -251,7 +256,8 @@ fn read_counters(config: &Config, node: NodeId, pid: u32) -> Result<Traffic, Str
     };
 
     let Inspection { peers, syncs, sync_time, bytes_appended, .. } = *counters;
-    let (messages, bytes) = peers.iter().fold((0, 0), |sum, peer| (sum.0 + peer.sent, sum.1 + peer.bytes_sent));
+    let messages = peers.iter().map(|peer| peer.sent).sum();
+    let bytes = peers.iter().map(|peer| peer.bytes_sent).sum();
     Ok(Traffic {
         // Real processes don't count messages by phase.
         sent: [("all".to_owned(), (messages, bytes))].into(),
@@ -267,14 +273,17 @@ impl Storage {
     /// Determines whether a directory is on a disk or in memory. Assumes a disk if the operating system doesn't say.
     fn of_directory(directory: &Path) -> Self {
         let mount_table = fs::read_to_string("/proc/mounts").unwrap_or_default();
-        let canonical = directory.canonicalize();
         let mounts = mount_table.lines().filter_map(|line| {
             let mut fields = line.split(' ').skip(1);
-            Some((fields.next()?, fields.next()?))
+            let mount_point = fields.next()?;
+            let file_system = fields.next()?;
+            Some((mount_point, file_system))
         });
 
-        let enclosing_mounts = mounts.filter(|(mount, _)| canonical.as_ref().is_ok_and(|path| path.starts_with(mount)));
-        match enclosing_mounts.max_by_key(|(mount, _)| mount.len()) {
+        let Ok(path) = directory.canonicalize() else { return Self::Disk };
+        let enclosing_mounts = mounts.filter(|(mount_point, _)| path.starts_with(mount_point));
+        let innermost_mount = enclosing_mounts.max_by_key(|(mount_point, _)| mount_point.len());
+        match innermost_mount {
             Some((_, "tmpfs" | "ramfs")) => Self::Memory,
             _ => Self::Disk,
         }
@@ -283,6 +292,7 @@ impl Storage {
 
 /// The delay before restarting a node whose port was briefly taken by another program.
 const PORT_RETRY_DELAY: Duration = Duration::from_millis(100);
+const TRANSFER_RETRY_DELAY: Duration = Duration::from_millis(100);
 /// How long to wait for all nodes to be ready, for a node to become the leader, or for a node's counters. It allows for
 /// a busy machine.
 const STEP_TIMEOUT: Duration = Duration::from_secs(120);

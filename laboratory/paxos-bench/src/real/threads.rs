@@ -25,28 +25,26 @@ use crate::{
     steps::node_index,
 };
 
-/// Runs the benchmark once on a cluster of threads. `make` creates each node's process, and `seed` determines all
-/// random numbers. Two runs with the same seed still differ, because thread timing varies.
+/// Runs the benchmark once on a cluster of threads. `make_process` creates each node's process, and `seed` determines
+/// all random numbers. Two runs with the same seed still differ, because thread timing varies.
 pub(crate) fn run_on_threads<P: StoreNode>(
     contender: &Contender,
     setting: &Setting,
     seed: u64,
     stop: &AtomicBool,
-    make: impl Fn(NodeId) -> P,
+    make_process: impl Fn(NodeId) -> P,
 ) -> Result<Outcome, String> {
     check_supported(contender, setting)?;
 
-    let members = NodeSet::first(setting.nodes.len() as u8);
-    let addresses = free_addresses(members).map_err(|error| format!("cannot start a cluster: {error}"))?;
+    let node_ids = NodeSet::first(setting.nodes.len() as u8);
+    let addresses = free_addresses(node_ids).map_err(|error| format!("cannot start a cluster: {error}"))?;
     let client_config = ClientConfig::new(addresses, "threads".into());
 
-    let nodes = members.iter().map(|id| Member {
-        id,
-        observer: NodeObserver::new(id),
-        disk: MemoryDisk(Arc::default()),
-        node: None,
-    });
-    let cluster = ThreadCluster { make, setting, seed, client_config: &client_config, nodes: nodes.collect() };
+    let nodes =
+        node_ids.iter().map(|id| Member { id, observer: NodeObserver::new(id), disk: MemoryDisk::new(), node: None });
+    let cluster =
+        ThreadCluster { make_process, setting, seed, client_config: &client_config, members: nodes.collect() };
+
     run_on_cluster(
         Box::new(cluster),
         &client_config,
@@ -60,11 +58,11 @@ pub(crate) fn run_on_threads<P: StoreNode>(
 
 /// A cluster whose nodes run as threads in this process.
 struct ThreadCluster<'a, P: StoreNode, M: Fn(NodeId) -> P> {
-    make: M,
+    make_process: M,
     setting: &'a Setting,
     seed: u64,
     client_config: &'a ClientConfig,
-    nodes: Vec<Member<P>>,
+    members: Vec<Member<P>>,
 }
 
 /// A member of the cluster. Its records outlive its threads.
@@ -108,14 +106,15 @@ impl<P: StoreNode> Observer<P> for NodeObserver {
 
 impl<P: StoreNode, M: Fn(NodeId) -> P> Drop for ThreadCluster<'_, P, M> {
     fn drop(&mut self) {
-        self.crash(NodeSet::first(self.nodes.len() as u8));
+        self.crash(NodeSet::first(self.members.len() as u8));
     }
 }
 
 impl<P: StoreNode, M: Fn(NodeId) -> P> Cluster for ThreadCluster<'_, P, M> {
     /// A node is listening as soon as it has started, so there is no need to wait for it to be ready.
     fn start(&mut self, nodes: NodeSet) -> Result<(), String> {
-        let stopped_members = self.nodes.iter_mut().filter(|member| member.node.is_none() && nodes.contains(member.id));
+        let stopped_members =
+            self.members.iter_mut().filter(|member| member.node.is_none() && nodes.contains(member.id));
         for Member { id, disk, node, observer } in stopped_members {
             let mut peers = self.client_config.nodes.clone();
             let listen = peers.remove(id).expect("every node has an address");
@@ -132,24 +131,26 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Cluster for ThreadCluster<'_, P, M> {
                 delay: Duration::ZERO,
             };
 
-            let stored_records = disk.lock().0.clone();
+            let stored_records = disk.lock().records.clone();
             *observer = NodeObserver::new(*id);
-            let result = Node::start(config, (self.make)(*id), stored_records, disk.clone(), observer.clone());
+            let result = Node::start(config, (self.make_process)(*id), stored_records, disk.clone(), observer.clone());
             *node = Some(result.map_err(|error| format!("cannot start the nodes: {error}"))?);
         }
         Ok(())
     }
 
     fn make_leader(&mut self, node: NodeId) -> Result<(), String> {
-        for Member { id, node: running, .. } in &self.nodes {
+        for Member { id, node: running, .. } in &self.members {
             let transfer = Ask::Transfer(if *id == node { CAMPAIGN_MARKER } else { node });
-            drop(running.as_ref().map(|running| running.handle().ask(transfer))); // there is no response
+            if let Some(running) = running {
+                drop(running.handle().ask(transfer)); // there is no response
+            }
         }
         Ok(())
     }
 
     fn crash(&mut self, nodes: NodeSet) {
-        let crashing = self.nodes.iter_mut().filter(|member| nodes.contains(member.id));
+        let crashing = self.members.iter_mut().filter(|member| nodes.contains(member.id));
         let running: Vec<_> = crashing.filter_map(|member| member.node.take()).collect();
 
         for node in &running {
@@ -161,7 +162,7 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Cluster for ThreadCluster<'_, P, M> {
     }
 
     fn counter_reader(&mut self, node: NodeId) -> CounterReader {
-        let Member { node, observer, .. } = &self.nodes[node_index(node)];
+        let Member { node, observer, .. } = &self.members[node_index(node)];
         let Some(running) = node else { return Box::new(|| Ok(NO_WORK)) };
 
         let counts = running.handle().stats().counts();
@@ -177,21 +178,30 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Cluster for ThreadCluster<'_, P, M> {
 }
 
 /// Converts a client's request into a request for the node's process.
-fn to_node_request(token: u64, ask: Ask) -> Request {
-    if ask == Ask::Transfer(CAMPAIGN_MARKER) { Request::Campaign } else { Request::client(token, ask) }
+fn to_node_request(token: u64, request: Ask) -> Request {
+    if request == Ask::Transfer(CAMPAIGN_MARKER) { Request::Campaign } else { Request::client(token, request) }
 }
 
 /// An ID that no node has. Clients have no request that starts an election, so a leadership transfer to this ID is used
 /// to make the recipient campaign.
 const CAMPAIGN_MARKER: NodeId = NodeId(0);
 
-/// An in-memory disk that survives the crash of its node and syncs instantly. It holds the records from the last
-/// checkpoint onwards, and the total number of bytes appended.
+/// An in-memory disk that survives the crash of its node and syncs instantly.
 #[derive(Clone)]
-struct MemoryDisk<R>(Arc<Mutex<(Vec<R>, u64)>>);
+struct MemoryDisk<R>(Arc<Mutex<DiskContents<R>>>);
+
+struct DiskContents<R> {
+    /// The records from the last checkpoint onwards.
+    records: Vec<R>,
+    bytes_appended: u64,
+}
 
 impl<R> MemoryDisk<R> {
-    fn lock(&self) -> MutexGuard<'_, (Vec<R>, u64)> {
+    fn new() -> Self {
+        Self(Arc::new(Mutex::new(DiskContents { records: Vec::new(), bytes_appended: 0 })))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, DiskContents<R>> {
         self.0.lock().expect("the lock is not poisoned")
     }
 }
@@ -200,9 +210,9 @@ impl<R: Clone + Serialize> Disk<R> for MemoryDisk<R> {
     type Error = Infallible;
 
     fn append(&mut self, record: &R) -> Result<(), Infallible> {
-        let (records, written) = &mut *self.lock();
-        records.push(record.clone());
-        *written += framed_size(record);
+        let mut contents = self.lock();
+        contents.records.push(record.clone());
+        contents.bytes_appended += framed_size(record);
         Ok(())
     }
 
@@ -211,15 +221,15 @@ impl<R: Clone + Serialize> Disk<R> for MemoryDisk<R> {
     }
 
     fn is_long(&self) -> bool {
-        self.lock().0.len() > MAX_LOG_RECORDS
+        self.lock().records.len() > MAX_LOG_RECORDS
     }
 
     fn len_bytes(&self) -> u64 {
-        self.lock().1
+        self.lock().bytes_appended
     }
 
     fn checkpoint(&mut self, records: Vec<R>) -> Result<(), Infallible> {
-        self.lock().0 = records;
+        self.lock().records = records;
         Ok(())
     }
 }

@@ -23,11 +23,11 @@ pub(crate) fn empty_histogram() -> Histogram<u32> {
 
 impl FromIterator<Time> for Times {
     fn from_iter<T: IntoIterator<Item = Time>>(times: T) -> Self {
-        let mut recorded = empty_histogram();
+        let mut histogram = empty_histogram();
         for time in times {
-            recorded.record(time / MICROSECOND).expect("a histogram that grows has room");
+            histogram.record(time / MICROSECOND).expect("a histogram that grows has room");
         }
-        Self(recorded)
+        Self(histogram)
     }
 }
 

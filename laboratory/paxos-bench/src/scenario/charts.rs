@@ -52,6 +52,7 @@ pub(super) fn draw(
     let plotted: Statistic<'_> = &*statistic(&drawing.of);
     let paper = if results.overrides().is_empty() { &drawing.paper[..] } else { &[] };
     let paper_marks = paper.iter().flat_map(|(text, values)| values.iter().map(|x| Mark { x: *x, text: text.clone() }));
+
     let line_chart = |curves, marks| Chart::Curves(Curves { x, y: y.clone(), curves, marks });
 
     let chart = match drawing.chart {
@@ -61,10 +62,14 @@ pub(super) fn draw(
             line_chart(results.curves_over(&|point| point.number(&throughput), plotted), Vec::new())
         }
         Form::Limited => {
-            line_chart(results.curves(plotted).into_iter().chain([link_capacity_curve(results)]).collect(), Vec::new())
+            let mut curves = results.curves(plotted);
+            curves.push(link_capacity_curve(results));
+            line_chart(curves, Vec::new())
         }
         Form::Paths => {
-            line_chart(results.curves(plotted).into_iter().chain(regions::epaxos_curves(results)).collect(), Vec::new())
+            let mut curves = results.curves(plotted);
+            curves.extend(regions::epaxos_curves(results));
+            line_chart(curves, Vec::new())
         }
         Form::Distribution => line_chart(
             step_curves(results, |runs| cumulative_distribution(runs, plotted)),
@@ -124,6 +129,7 @@ impl Results {
             let Estimate { value, low, high } = measured.estimate(y)?;
             Some(Point { x: x(measured), y: value, low, high })
         };
+
         let to_curve = |(name, hue): (String, u8)| {
             let points =
                 self.points.iter().filter(|measured| measured.cell.series == name).filter_map(to_point).collect();
@@ -149,8 +155,10 @@ fn cumulative_distribution(runs: &[Run], statistic: Statistic<'_>) -> Vec<Point>
     let mut values: Vec<f64> = runs.iter().map(|run| statistic(&[run])).collect();
     values.sort_by(f64::total_cmp);
     let step = |(rank, value): (u32, &f64)| Point::exact(*value, 100.0 * f64::from(rank) / values.len() as f64);
+
     // The curve starts at 0% at the smallest value.
-    (0..).zip(values.first()).chain((1..).zip(&values)).map(step).collect()
+    let origin = values.first().map(|smallest| (0, smallest));
+    origin.into_iter().chain((1..).zip(&values)).map(step).collect()
 }
 
 /// Returns the throughput in each tenth of a second of a run.
@@ -180,7 +188,9 @@ fn with_paper_results(mut chart: Bars, paper: &[(String, Vec<f64>)]) -> Bars {
         let Some(our_index) = chart.series.iter().position(|series| series.name == *name) else { continue };
         let paper_bars =
             values.iter().map(|&value| Some(Bar { value, low: value, high: value, theory: None })).collect();
-        chart.series.insert(our_index + 1, Series { name: format!("paper: {name}"), hue: 9, bars: paper_bars });
+        chart
+            .series
+            .insert(our_index + 1, Series { name: format!("paper: {name}"), hue: THEORY_HUE, bars: paper_bars });
     }
     chart
 }
@@ -190,11 +200,12 @@ fn with_paper_results(mut chart: Bars, paper: &[(String, Vec<f64>)]) -> Bars {
 fn link_capacity_curve(results: &Results) -> Curve {
     let default_setting = Setting { costs: Costs::SERVER, ..Setting::default() };
     let setting = first_setting(results).unwrap_or(&default_setting);
-    let nanos_per_byte = (setting.nodes.len().saturating_sub(1) as u64 * setting.costs.wire) as f64 / 1_000.0;
+    let follower_count = setting.nodes.len().saturating_sub(1) as u64;
+    let nanos_per_byte = (follower_count * setting.costs.wire) as f64 / 1_000.0;
 
     let sizes = results.places().into_iter().map(|(payload, _)| payload).filter(|payload| *payload >= 4_096.0);
     let points = sizes.map(|payload| Point::exact(payload, SECOND as f64 / (payload * nanos_per_byte))).collect();
-    Curve { name: "capacity of the leader's link".into(), hue: 9, line: Line::Theory, points }
+    Curve { name: "capacity of the leader's link".into(), hue: THEORY_HUE, line: Line::Theory, points }
 }
 
 fn first_setting(results: &Results) -> Option<&Setting> {
@@ -237,6 +248,7 @@ pub(crate) const EXTRA_FIGURE_SUFFIXES: [&str; 4] = ["-latency", "-gap", "-regio
 pub(crate) fn custom_figures(name: &str, results: &Results) -> Vec<Figure> {
     let any_setting =
         |predicate: fn(&Setting) -> bool| results.points.iter().any(|point| predicate(&point.cell.setting));
+
     let extra_figure = |suffix: &str, title, label, statistic_name| {
         let values = || {
             results.points.iter().filter(|point| point.holds()).map(|point| point.number(&statistic(statistic_name)))
@@ -246,6 +258,7 @@ pub(crate) fn custom_figures(name: &str, results: &Results) -> Vec<Figure> {
         let y = Axis::new(label, "ms", is_logarithmic);
         plot_against_setting(&format!("{name}{suffix}"), title, y, statistic_name, results)
     };
+
     let [latency_suffix, gap_suffix, regions_suffix, gaps_suffix] = EXTRA_FIGURE_SUFFIXES;
 
     let mut figures = vec![main_custom_figure(name, results)];
@@ -267,10 +280,11 @@ pub(crate) fn custom_figures(name: &str, results: &Results) -> Vec<Figure> {
 /// Returns a copy of the results in which each row of the table is a separate series.
 fn one_series_per_row(results: &Results) -> Results {
     let mut rows = results.clone();
-    let has_one_position = results.places().len() == 1;
-    for (index, row) in rows.points.iter_mut().enumerate().filter(|_| !has_one_position) {
-        row.cell.series = results.row_name(row);
-        row.cell.hue = (index % HUE_COUNT) as u8;
+    if results.places().len() != 1 {
+        for (index, row) in rows.points.iter_mut().enumerate() {
+            row.cell.series = results.row_name(row);
+            row.cell.hue = (index % HUE_COUNT) as u8;
+        }
     }
     rows
 }
@@ -284,8 +298,8 @@ fn latency_by_region_figure(name: &str, results: &Results) -> Option<Figure> {
         return None;
     }
 
-    let mut chart =
-        Chart::Bars(regions::latency_bars(Axis::new("mean latency", "ms", false), &one_series_per_row(results)));
+    let y = Axis::new("mean latency", "ms", LINEAR);
+    let mut chart = Chart::Bars(regions::latency_bars(y, &one_series_per_row(results)));
     chart.remove_theory(); // the theory doesn't account for the disks or reads that a user may have added
     let figure = Figure::new(name, "Latency by region", "Each group shows the clients in one region.", chart);
     Some(annotate(figure, results.clone(), &[Quantity::Mean]))
@@ -293,10 +307,11 @@ fn latency_by_region_figure(name: &str, results: &Results) -> Option<Figure> {
 
 /// Draws the distribution of the downtime over each row's runs.
 fn downtime_per_run_figure(name: &str, results: &Results) -> Figure {
-    let x = Axis::new("longest time without a reply", "ms", false);
-    let y = Axis::new("cumulative share of runs", "%", false);
+    let x = Axis::new("longest time without a reply", "ms", LINEAR);
+    let y = Axis::new("cumulative share of runs", "%", LINEAR);
     let curves = step_curves(&one_series_per_row(results), |runs| cumulative_distribution(runs, &*statistic("gap")));
     let chart = Chart::Curves(Curves { x, y, curves, marks: Vec::new() });
+
     let figure = Figure::new(name, "Downtime in each run", "Each step is one run.", chart);
     annotate(figure, results.clone(), &[Quantity::Gap])
 }
@@ -314,9 +329,9 @@ pub(crate) fn start_throughput_axes_at_zero(figure: &mut Figure) {
 fn main_custom_figure(name: &str, results: &Results) -> Figure {
     let is_closed_loop = results.points.iter().all(|point| point.cell.setting.workload.arrivals == Arrivals::Closed);
     let (title, y, statistic_name) = if is_closed_loop {
-        ("Throughput", Axis::new("throughput", "ops/s", false), "answered")
+        ("Throughput", Axis::new("throughput", "ops/s", LINEAR), "answered")
     } else {
-        ("Tail latency", Axis::new("p99 latency", "ms", true), "p99")
+        ("Tail latency", Axis::new("p99 latency", "ms", LOGARITHMIC), "p99")
     };
     plot_against_setting(name, title, y, statistic_name, results)
 }
@@ -329,10 +344,13 @@ fn plot_against_setting(name: &str, title: &str, y: Axis, statistic_name: &str, 
     let numbers: Vec<_> = positions.iter().filter_map(|(_, label)| number_in_label(label)).collect();
 
     let chart = if positions.len() > 1 && numbers.len() == positions.len() {
-        let key = positions[0].1.split_once('=').map_or("", |(key, _)| key);
-        let is_logarithmic =
-            numbers.iter().all(|(number, _)| *number > 0.0) && numbers[numbers.len() - 1].0 >= 10.0 * numbers[0].0;
-        let x = Axis::new(key, numbers[0].1, is_logarithmic);
+        let (_, first_label) = &positions[0];
+        let key = first_label.split_once('=').map_or("", |(key, _)| key);
+        let (first_number, unit) = numbers[0];
+        let (last_number, _) = numbers[numbers.len() - 1];
+        let is_logarithmic = numbers.iter().all(|(number, _)| *number > 0.0) && last_number >= 10.0 * first_number;
+
+        let x = Axis::new(key, unit, is_logarithmic);
         Chart::Curves(Curves { x, y, curves: results.curves(statistic), marks: Vec::new() })
     } else {
         Chart::Bars(bar_chart(results, y, statistic, &|_| None))
@@ -344,3 +362,9 @@ fn plot_against_setting(name: &str, title: &str, y: Axis, statistic_name: &str, 
 
 /// The number of colours in the palette, not counting the grey for theoretical values.
 const HUE_COUNT: usize = 9;
+/// The grey for values that weren't measured here.
+pub(super) const THEORY_HUE: u8 = 9;
+
+// The scales that `Axis::new` accepts.
+const LINEAR: bool = false;
+const LOGARITHMIC: bool = true;

@@ -1,6 +1,7 @@
 //! Compares measurements on this machine with the simulator's predictions, for the `machine` scenario.
 //!
-//! The simulator is calibrated on the first few loads and then predicts all the others.
+//! The simulator is calibrated on the first few *loads* (workloads in the scenario's `loads` panel) and then predicts
+//! all the others.
 
 use paxos_plot::{Axis, Bar, Bars, Series};
 
@@ -28,11 +29,10 @@ pub(super) fn calibrate(results: &Results) -> Option<Machine> {
     let valid_loads: Vec<_> = loads.filter(|point| point.holds()).collect();
     let runs = valid_loads.iter().flat_map(|point| point.runs.iter().map(|run| (&point.cell.setting, run)));
     let runs: Vec<_> = runs.collect();
+
     let has_single_client_run = runs.iter().any(|(setting, _)| setting.workload.clients == 1);
-    if !has_single_client_run
-        || valid_loads.len() < CALIBRATION_LOADS
-        || !runs.iter().all(|(_, run)| has_cpu_times(run))
-    {
+    let has_all_cpu_times = runs.iter().all(|(_, run)| has_cpu_times(run));
+    if !has_single_client_run || valid_loads.len() < CALIBRATION_LOADS || !has_all_cpu_times {
         return None;
     }
 
@@ -40,7 +40,8 @@ pub(super) fn calibrate(results: &Results) -> Option<Machine> {
 }
 
 fn has_cpu_times(run: &Run) -> bool {
-    run.did.asking.is_some() && run.did.traffic.iter().all(|node| node.busy.is_some_and(|busy| busy > 0))
+    let has_client_cpu_time = run.did.asking.is_some();
+    has_client_cpu_time && run.did.traffic.iter().all(|node| node.busy.is_some_and(|cpu_time| cpu_time > 0))
 }
 
 /// Checks, for each point that compares the protocols, that simulated and real nodes need about as many messages and
@@ -61,7 +62,8 @@ pub(super) fn message_and_sync_claims(results: &Results, machine: Option<&Machin
             let name = metric.name();
             let text =
                 format!("{name} per write {:.3} / {:.3} = {}", simulated.value, real.value, ratio.format(2, run_count));
-            ((1.0 / TOLERANCE..=TOLERANCE).contains(&ratio.value), text)
+            let is_within_tolerance = (1.0 / TOLERANCE..=TOLERANCE).contains(&ratio.value);
+            (is_within_tolerance, text)
         };
         let (messages_agree, messages_text) = compare(Metric::Messages);
         let (syncs_agree, syncs_text) = compare(Metric::Syncs);
@@ -70,8 +72,8 @@ pub(super) fn message_and_sync_claims(results: &Results, machine: Option<&Machin
             "{series}, pipeline {}: simulated and real counts agree to within a factor of {TOLERANCE}",
             setting.pipeline
         );
-        let found = format!("simulated / real: {messages_text}, {syncs_text}");
-        Claim::new(statement, messages_agree && syncs_agree, found).with_run_count(run_count)
+        let measured_values = format!("simulated / real: {messages_text}, {syncs_text}");
+        Claim::new(statement, messages_agree && syncs_agree, measured_values).with_run_count(run_count)
     };
 
     let is_compared =
@@ -82,7 +84,8 @@ pub(super) fn message_and_sync_claims(results: &Results, machine: Option<&Machin
 /// Returns the simulator's prediction for every valid point.
 pub(super) fn predictions<'a>(results: &'a Results, machine: Option<&Machine>) -> Vec<(&'a Measured, Run)> {
     let Some(machine) = machine else { return Vec::new() };
-    let predict = |Cell { contender, setting, .. }: &Cell| machine.predict(contender, setting, 1);
+    let seed = 1;
+    let predict = |Cell { contender, setting, .. }: &Cell| machine.predict(contender, setting, seed);
     let valid_points = results.points.iter().filter(|point| point.holds());
     valid_points.map(|point| (point, predict(&point.cell))).collect()
 }

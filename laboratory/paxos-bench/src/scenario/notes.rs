@@ -24,7 +24,8 @@ pub(super) fn annotate(mut figure: Figure, mut drawn: Results, plotted: &[Quanti
     let warnings = drawn.warnings_in(Scope::Figure(plotted)).into_iter().map(|warning| format!("{warning}."));
     // The command below the figure shows the changed settings, but not the lines of a schedule.
     let faults = drawn.setup().into_iter().filter(|line| line.starts_with("Faults"));
-    figure.notes = warnings.chain(faults).chain(describe_runs(&drawn, &figure.chart)).collect();
+    let run_description = describe_runs(&drawn, &figure.chart);
+    figure.notes = warnings.chain(faults).chain(run_description).collect();
     figure
 }
 
@@ -35,12 +36,12 @@ fn describe_runs(drawn: &Results, chart: &Chart) -> Option<String> {
     // After an interruption, some points have fewer runs than others.
     let min_runs = valid_points().map(|point| point.runs.len()).min()?;
     let max_runs = valid_points().map(|point| point.runs.len()).max()?;
-    let seed = valid_points().flat_map(|point| &point.runs).map(|run| run.seed).min()?;
+    let first_seed = valid_points().flat_map(|point| &point.runs).map(|run| run.seed).min()?;
     if max_runs == 1 {
-        return Some(format!("One run per point (seed {seed}), so the variation between runs isn't shown."));
+        return Some(format!("One run per point (seed {first_seed}), so the variation between runs isn't shown."));
     }
 
-    let count = if min_runs == max_runs { min_runs.to_string() } else { format!("{min_runs} to {max_runs}") };
+    let run_count = if min_runs == max_runs { min_runs.to_string() } else { format!("{min_runs} to {max_runs}") };
     let spread = if valid_points().filter(|point| point.runs.len() > 1).all(Measured::is_deterministic) {
         " All runs of a point gave identical results.".to_owned()
     } else if has_intervals(chart) {
@@ -55,7 +56,7 @@ fn describe_runs(drawn: &Results, chart: &Chart) -> Option<String> {
     } else {
         String::new()
     };
-    Some(format!("{count} runs per point, starting at seed {seed}.{spread}"))
+    Some(format!("{run_count} runs per point, starting at seed {first_seed}.{spread}"))
 }
 
 fn has_intervals(chart: &Chart) -> bool {

@@ -4,6 +4,7 @@ use paxos_catalogue::Protocol;
 use paxos_plot::{Axis, Bars, Curve, Line, Point, Series};
 use paxos_quorums::Egalitarian;
 
+use super::charts::THEORY_HUE;
 use crate::{Cell, MILLISECOND, Measured, Results, Setting, mean_of, statistics::statistic};
 
 /// Returns a client's theoretical latency in milliseconds, which consists of two round trips: from the client to the
@@ -21,26 +22,26 @@ fn theoretical_latency(cell: &Cell, region_index: usize) -> Option<f64> {
     let others = (0..nodes.len()).filter(|node| *node != coordinator);
     let mut delays: Vec<_> = others.map(|node| network.way(nodes[coordinator], nodes[node])).collect();
     delays.sort_unstable();
+
     let replies_needed = match cell.contender.protocol {
         Protocol::Epaxos => {
-            delays.len()
-                - usize::from(Egalitarian::of(&cell.contender.initial_quorums(&cell.setting).ok()?).outside_fast())
+            let quorums = cell.contender.initial_quorums(&cell.setting).ok()?;
+            let outside_fast_quorum = usize::from(Egalitarian::of(&quorums).outside_fast());
+            delays.len() - outside_fast_quorum
         }
         _ => cell.contender.phase2_quorum.map_or(nodes.len() / 2, |quorum_size| usize::from(quorum_size) - 1),
     };
 
+    let client_delay = network.way(client_region, nodes[coordinator]);
     let quorum_delay = replies_needed.checked_sub(1).map_or(0, |last| delays[last]);
-    Some(2.0 * (network.way(client_region, nodes[coordinator]) + quorum_delay) as f64 / MILLISECOND as f64)
+    Some(2.0 * (client_delay + quorum_delay) as f64 / MILLISECOND as f64)
 }
 
 /// Returns two extra curves for Egalitarian Paxos: its measured commit latency, and the theoretical mean latency of its
 /// fast path.
 pub(super) fn epaxos_curves(results: &Results) -> Vec<Curve> {
-    let Some(Measured { cell, .. }) =
-        results.points.iter().find(|point| point.cell.contender.protocol == Protocol::Epaxos)
-    else {
-        return Vec::new();
-    };
+    let epaxos_point = results.points.iter().find(|point| point.cell.contender.protocol == Protocol::Epaxos);
+    let Some(Measured { cell, .. }) = epaxos_point else { return Vec::new() };
 
     let committed = results.curves(&*statistic("committed")).into_iter().filter(|curve| curve.name == cell.series);
     let committed = committed.map(|curve| Curve {
@@ -53,7 +54,8 @@ pub(super) fn epaxos_curves(results: &Results) -> Vec<Curve> {
     let fast_path_latency =
         (0..region_count).filter_map(|index| theoretical_latency(cell, index)).sum::<f64>() / region_count as f64;
     let points = results.places().into_iter().map(|(x, _)| Point::exact(x, fast_path_latency)).collect();
-    committed.chain([Curve { name: "theoretical fast path".into(), hue: 9, line: Line::Theory, points }]).collect()
+    let fast_path = Curve { name: "theoretical fast path".into(), hue: THEORY_HUE, line: Line::Theory, points };
+    committed.chain([fast_path]).collect()
 }
 
 /// Builds a bar chart of the mean latency in each region, with the theoretical latency marked on each bar.
@@ -61,7 +63,10 @@ pub(super) fn latency_bars(y: Axis, results: &Results) -> Bars {
     let Setting { network, clients, .. } = &results.points[0].cell.setting;
     let to_series = |point: &Measured| {
         let bar_for_region = |index: usize| {
-            point.runs.first().filter(|run| run.places.get(index).is_some_and(|times| !times.is_empty()))?;
+            let latencies = point.runs.first()?.places.get(index)?;
+            if latencies.is_empty() {
+                return None;
+            }
             let estimate = point.estimate(&mean_of(|run| &run.places[index]))?;
             Some(estimate.to_bar(theoretical_latency(&point.cell, index)))
         };

@@ -18,23 +18,26 @@ impl Cell {
 
         let warning = |(index, reason): (usize, String)| {
             let (number, _) = lines.get(index.checked_sub(first_scheduled)?)?;
-            Some(format!("line {number}: `{}` has no effect, because {reason}", self.setting.faults[index].1))
+            let (_, fault) = &self.setting.faults[index];
+            Some(format!("line {number}: `{fault}` has no effect, because {reason}"))
         };
         self.ineffective_faults().filter_map(warning).collect()
     }
 
     /// Like [`idle_lines`](Self::idle_lines), but for the warnings below a table, where line numbers aren't available.
     pub(crate) fn ineffective_fault_warnings(&self) -> impl Iterator<Item = String> {
-        self.ineffective_faults()
-            .map(|(index, reason)| format!("Ignores the fault `{}`, because {reason}", self.setting.faults[index].1))
+        self.ineffective_faults().map(|(index, reason)| {
+            let (_, fault) = &self.setting.faults[index];
+            format!("Ignores the fault `{fault}`, because {reason}")
+        })
     }
 
     /// Returns the index of each fault that has no effect, with the reason.
     fn ineffective_faults(&self) -> impl Iterator<Item = (usize, String)> {
         let setting = &self.setting;
         let has_leader = self.contender.protocol.has_leader();
-        let mut by_time: Vec<usize> = (0..setting.faults.len()).collect();
-        by_time.sort_by_key(|index| setting.faults[*index].0);
+        let mut by_time: Vec<_> = setting.faults.iter().enumerate().collect();
+        by_time.sort_by_key(|(_, (at, _))| *at);
 
         // Impaired links make the leader unpredictable. In a leaderless protocol, `crash-leader` always hits n1.
         let leader = if has_leader { setting.links.is_empty().then_some(setting.leader) } else { Some(1) };
@@ -42,20 +45,25 @@ impl Cell {
         state.heal(setting);
 
         (0..by_time.len()).filter_map(move |step| {
-            let fault = &setting.faults[by_time[step]].1;
-            let before = state.clone();
+            let (index, (_, fault)) = by_time[step];
             let restarts_later = |node: u8| {
-                let mut remaining = by_time[step..].iter().map(|index| &setting.faults[*index].1);
-                remaining.any(|fault| [Fault::Restart, Fault::RestartOne(node)].contains(fault))
+                let restarts = [Fault::Restart, Fault::RestartOne(node)];
+                by_time[step..].iter().any(|(_, (_, later_fault))| restarts.contains(later_fault))
             };
 
+            let before = state.clone();
             state.apply(fault, setting);
-            let reason = if state == before { Some(before.explain_unchanged(fault)) } else { None };
-            let reason = reason.or_else(|| before.explain_unobservable(fault, setting, &restarts_later));
+            let reason = if state == before {
+                Some(before.explain_unchanged(fault))
+            } else {
+                before.explain_unobservable(fault, setting, &restarts_later)
+            };
 
             // Once a fault has taken effect, a different node may be the leader.
-            state.leader = state.leader.filter(|_| !has_leader || reason.is_some());
-            Some((by_time[step], reason?))
+            if has_leader && reason.is_none() {
+                state.leader = None;
+            }
+            Some((index, reason?))
         })
     }
 }
@@ -65,8 +73,7 @@ impl Cell {
 struct PredictedState {
     /// The node that `crash-leader` would hit, if it is known.
     leader: Option<u8>,
-    /// The nodes that are down, and whether each one's machine is powered off.
-    down: BTreeMap<u8, bool>,
+    down: BTreeMap<u8, Failure>,
     /// The number of faults whose target or effect can't be predicted, since the last restart of all nodes.
     unpredictable_faults: usize,
     /// The nodes that have been given an empty disk and haven't restarted yet.
@@ -79,11 +86,22 @@ struct PredictedState {
     members: NodeSet,
 }
 
+/// The way in which a node went down.
+#[derive(Clone, PartialEq)]
+enum Failure {
+    Crashed,
+    PoweredOff,
+}
+
 impl PredictedState {
     fn apply(&mut self, fault: &Fault, setting: &Setting) {
         match (fault, self.leader) {
-            (&Fault::Crash(node), _) | (Fault::CrashLeader, Some(node)) => _ = self.down.entry(node).or_insert(false),
-            (&Fault::PowerOff(node), _) | (Fault::PowerOffLeader, Some(node)) => _ = self.down.insert(node, true),
+            (&Fault::Crash(node), _) | (Fault::CrashLeader, Some(node)) => {
+                _ = self.down.entry(node).or_insert(Failure::Crashed)
+            }
+            (&Fault::PowerOff(node), _) | (Fault::PowerOffLeader, Some(node)) => {
+                _ = self.down.insert(node, Failure::PoweredOff)
+            }
             (Fault::CrashLeader | Fault::PowerOffLeader, None) => self.unpredictable_faults += 1,
             (Fault::Restart, _) => {
                 self.down.clear();
@@ -117,10 +135,11 @@ impl PredictedState {
 
     /// Restores all cut links, and resets each link's loss and delay to the values in `setting`.
     fn heal(&mut self, setting: &Setting) {
-        let node_count = setting.nodes.len() as u8;
-        let links = (1..=node_count).flat_map(|one| (one + 1..=node_count).map(move |other| ((one, other), (0.0, 0))));
         self.cuts.clear();
-        self.links = links.collect();
+
+        let node_count = setting.nodes.len() as u8;
+        let links = (1..=node_count).flat_map(|one| (one + 1..=node_count).map(move |other| (one, other)));
+        self.links = links.map(|link| (link, (0.0, 0))).collect();
         for flaw in &setting.links {
             self.impair(flaw);
         }
@@ -172,7 +191,9 @@ impl PredictedState {
         restarts_later: &dyn Fn(u8) -> bool,
     ) -> Option<String> {
         let costs = setting.costs;
-        let has_no_disk = costs.sync.1 == 0 && costs.written == 0;
+        let (_, max_sync) = costs.sync;
+        let has_no_disk = max_sync == 0 && costs.written == 0;
+
         let affected_nodes = match *fault {
             Fault::SlowDisk(..) if has_no_disk => return Some("syncs take no time (use disk=1ms)".into()),
             Fault::Slow(..) if costs == Costs::FREE => {

@@ -28,18 +28,25 @@ pub(super) fn split_lines(text: &str) -> Result<Vec<(usize, Vec<String>)>, Strin
         reject_ambiguous_comment(line, line_header).map_err(|reason| format!("line {number}: {reason}"))?;
     }
 
-    let rows = lines.iter().filter(|(number, _)| header.as_ref().is_none_or(|(header_line, _)| header_line < number));
-    let split_row = |(number, line): &(usize, &str)| {
-        (*number, header.as_ref().map_or_else(|| split_words(line), |(_, header)| header.split_row(line)))
-    };
-    Ok(rows.map(split_row).filter(|(_, words)| !words.is_empty()).collect())
+    let mut rows = Vec::new();
+    for (number, line) in lines {
+        let words = match &header {
+            Some((header_line, _)) if number <= *header_line => continue,
+            Some((_, header)) => header.split_row(line),
+            None => split_words(line),
+        };
+        if !words.is_empty() {
+            rows.push((number, words));
+        }
+    }
+    Ok(rows)
 }
 
 /// Rejects a line in which `#` might start a spreadsheet cell instead of a comment. A `#` followed by a space always
 /// starts a comment.
 fn reject_ambiguous_comment(line: &str, header: Option<&Header>) -> Result<(), String> {
     let header = header.filter(|header| header.has_separator(line));
-    let has_row_numbers = header.is_some_and(|header| header.columns[0].0 == Column::Unused);
+    let has_row_numbers = header.is_some_and(|header| matches!(header.columns[0], (Column::Unused, _)));
     if has_row_numbers && line.strip_prefix('#').is_some_and(looks_like_number) {
         return Err("# could start either a row number or a comment\nhelp: remove it, or add a space after it".into());
     }
@@ -57,22 +64,23 @@ fn reject_ambiguous_comment(line: &str, header: Option<&Header>) -> Result<(), S
 /// Returns the first cell of a line that starts with `#`, if the cell is a spreadsheet error or stands where a fault's
 /// time should be. `is_row` is true if the line is a row of a table.
 fn ambiguous_first_cell(line: &str, is_row: bool) -> Option<&str> {
-    let (cell, rest) = line.split_at(line.find(SEPARATORS).or_else(|| line.find(' ')).unwrap_or(line.len()));
+    let cell_end = line.find(SEPARATORS).or_else(|| line.find(' ')).unwrap_or(line.len());
+    let (cell, rest) = line.split_at(cell_end);
     let has_space = line.trim_start_matches('#').starts_with(' ');
-    let is_commented_out_fault = split_words(cell.trim_start_matches('#'))
-        .iter()
-        .any(|word| looks_like_number(word) || syntaxes_of(word).count() > 0);
+    let cell_words = split_words(cell.trim_start_matches('#'));
+    let is_commented_out_fault = cell_words.iter().any(|word| looks_like_number(word) || is_fault_name(word));
 
     let rest = split_words(rest);
-    let has_fault_name =
-        rest.iter().take(if is_row { usize::MAX } else { 1 }).any(|word| syntaxes_of(word).count() > 0);
+    let max_words_searched = if is_row { usize::MAX } else { 1 };
+    let has_fault_name = rest.iter().take(max_words_searched).any(|word| is_fault_name(word));
     let is_complete_fault = match &rest[..] {
+        // A name on its own is complete if the fault's arguments are absent or optional.
         [name] => syntaxes_of(name).any(|syntax| syntax == name || syntax.ends_with(']')),
         _ => has_fault_name && rest.iter().any(|word| looks_like_number(word) || parse_node(word).is_some()),
     };
 
-    spreadsheet_error(line)
-        .or_else(|| (is_complete_fault && cell != "#" && !has_space && !is_commented_out_fault).then_some(cell))
+    let replaces_time = is_complete_fault && cell != "#" && !has_space && !is_commented_out_fault;
+    spreadsheet_error(line).or_else(|| replaces_time.then_some(cell))
 }
 
 /// Returns the cell at the first `#` in `text`, if the cell is a spreadsheet error or might be a missing part of the
@@ -85,6 +93,10 @@ fn ambiguous_later_cell<'a>(text: &'a str, words: &[String]) -> Option<&'a str> 
     let has_space = cell == "#" || cell[1..].starts_with(' ');
     let may_be_incomplete = words.last().is_none_or(|last| syntaxes_of(last).any(|syntax| syntax != last));
     spreadsheet_error(rest).or_else(|| (starts_cell && !has_space && may_be_incomplete).then_some(cell))
+}
+
+fn is_fault_name(word: &str) -> bool {
+    syntaxes_of(word).next().is_some()
 }
 
 /// Returns the syntax of each fault with this name, such as `crash N`.
@@ -120,6 +132,7 @@ impl Header {
         let name_parts = |text: &str| -> Vec<String> {
             text.to_lowercase().split(|character: char| !character.is_alphanumeric()).map(String::from).collect()
         };
+
         let classify = |name: &str| {
             let has_any_of =
                 |keywords: &str| name_parts(name).iter().any(|part| keywords.split(' ').any(|keyword| keyword == part));
@@ -137,6 +150,7 @@ impl Header {
 
         let separator = [b';', b'|', b'\t', b','].into_iter().find(|candidate| line.as_bytes().contains(candidate));
         let names = split_fields(line, separator.unwrap_or(b' ')).ok()?;
+
         let bracketed_unit = |name: &str| name.split(['(', ')', '[', ']']).nth(1).unwrap_or_default().trim().to_owned();
         let columns: Vec<_> = names.iter().map(|name| (classify(name), bracketed_unit(name))).collect();
 
@@ -175,9 +189,9 @@ impl Header {
             Some(mut fields) => {
                 fields.retain(|(_, field)| !is_blank(field));
                 fields.sort_by_key(|((column, _), _)| *column);
+
                 let quote_with_unit = |((column, unit), field): &((Column, &str), String)| {
-                    let is_amount =
-                        *column == Column::Other && field.ends_with(|character: char| character.is_ascii_digit());
+                    let is_amount = *column == Column::Other && ends_with_digit(field);
                     format!("\"{field}{}\" ", if is_amount { unit } else { "" })
                 };
                 split_words(&fields.iter().map(quote_with_unit).collect::<Vec<_>>().concat())
@@ -185,9 +199,7 @@ impl Header {
             None => split_words(line),
         };
 
-        if let Some(time) =
-            words.first_mut().filter(|time| time.ends_with(|character: char| character.is_ascii_digit()))
-        {
+        if let Some(time) = words.first_mut().filter(|time| ends_with_digit(time)) {
             *time += &self.default_time_unit;
         }
         words
@@ -200,9 +212,7 @@ fn split_words(line: &str) -> Vec<String> {
     let line = line.split('#').next().unwrap_or_default();
 
     // If commas separate the fields, a number can contain a comma only inside quotes.
-    let is_in_number = |at: usize| {
-        line[..at].ends_with(|character: char| character.is_ascii_digit()) && looks_like_number(&line[at + 1..])
-    };
+    let is_in_number = |at: usize| ends_with_digit(&line[..at]) && looks_like_number(&line[at + 1..]);
     let is_quoted = |at: usize| line[..at].matches('"').count() % 2 == 1;
     let is_comma_separated = line.match_indices(',').any(|(at, _)| !is_in_number(at) && !is_quoted(at));
     let spaced = line.char_indices().map(|(at, character)| match character {
@@ -239,6 +249,10 @@ fn split_words(line: &str) -> Vec<String> {
 /// Whether `word` starts like a number.
 fn looks_like_number(word: &str) -> bool {
     word.trim_start_matches(['+', '-', '.']).starts_with(|character: char| character.is_ascii_digit())
+}
+
+fn ends_with_digit(text: &str) -> bool {
+    text.ends_with(|character: char| character.is_ascii_digit())
 }
 
 const SEPARATORS: [char; 4] = [',', ';', '|', '\t'];

@@ -10,12 +10,18 @@ use crate::{MILLISECOND, Return, Time};
 
 /// Tracks each node's position in the log, and the recovery from each restart.
 pub(super) struct CatchUpTracker {
-    /// For each slot, when it was first applied on any node, and the length of the log up to and including that slot.
-    log: Vec<(Time, u64)>,
+    /// One entry for each slot that some node has applied.
+    log: Vec<AppliedSlot>,
     nodes: Vec<NodeProgress>,
     /// Each restart, with the index of its node. Until the node has caught up, `added` holds the length of the log at
     /// the time of the restart.
     restarts: Vec<(usize, Return)>,
+}
+
+struct AppliedSlot {
+    first_applied_at: Time,
+    /// The length of the log up to and including this slot.
+    log_bytes: u64,
 }
 
 /// How much of the log a node has applied, and whether it knows of a leader.
@@ -36,7 +42,7 @@ impl CatchUpTracker {
     pub(super) fn on_applied(&mut self, now: Time, node: usize, slot: Slot, bytes: u64) {
         let end = slot.0 as usize + 1;
         if self.log.len() < end {
-            self.log.push((now, self.bytes_below(end - 1) + bytes));
+            self.log.push(AppliedSlot { first_applied_at: now, log_bytes: self.bytes_below(end - 1) + bytes });
         }
         self.on_progress(now, node, end);
     }
@@ -46,7 +52,7 @@ impl CatchUpTracker {
         self.nodes[node].applied_slots = end;
         let log_bytes = self.bytes_below(self.log.len());
         let last_applied = self.log.get(end.wrapping_sub(1));
-        let has_caught_up = last_applied.is_none_or(|(first_applied_at, _)| now <= first_applied_at + MAX_LAG);
+        let has_caught_up = last_applied.is_none_or(|slot| now <= slot.first_applied_at + MAX_LAG);
 
         if has_caught_up && let Some(restart) = self.unfinished_catch_up(node) {
             restart.caught_up = Some(now);
@@ -110,6 +116,7 @@ impl CatchUpTracker {
                 restart.added = log_bytes - restart.added;
             }
         }
+
         std::mem::take(&mut self.restarts).into_iter().map(|(_, restart)| restart).collect()
     }
 
@@ -121,7 +128,7 @@ impl CatchUpTracker {
 
     /// Returns the total size of the slots below `end`.
     fn bytes_below(&self, end: usize) -> u64 {
-        end.checked_sub(1).map_or(0, |last| self.log[last].1)
+        end.checked_sub(1).map_or(0, |last| self.log[last].log_bytes)
     }
 }
 

@@ -20,11 +20,11 @@ use crate::{
     steps::RUNNER_TOKEN,
 };
 
-/// The cluster that the engine simulates. `make` creates the process for each node.
+/// The cluster that the engine simulates.
 pub(super) struct Cluster<'a, M> {
     pub(super) setting: &'a Setting,
     pub(super) quorums: Quorums,
-    pub(super) make: M,
+    pub(super) make_process: M,
     /// Overrides the timer durations, for an [`OwnLog`](crate::OwnLog) that chooses its own.
     pub(super) timer_length: Option<TimerLengthFn>,
 }
@@ -55,12 +55,15 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> System for Cluster<'_, M> {
     }
 
     fn make(&self, id: NodeId) -> P {
-        (self.make)(id)
+        (self.make_process)(id)
     }
 
     fn clock(&self, timer: P::Timer) -> RangeInclusive<Duration> {
-        let overridden = self.timer_length.and_then(|length| length(*(&timer as &dyn Any).downcast_ref()?));
-        overridden.unwrap_or_else(|| timer.length(&node_timeouts(&self.setting.timing)))
+        let own_duration = |timer_length: TimerLengthFn| {
+            let own_log_timer = (&timer as &dyn Any).downcast_ref()?;
+            timer_length(*own_log_timer)
+        };
+        self.timer_length.and_then(own_duration).unwrap_or_else(|| timer.length(&node_timeouts(&self.setting.timing)))
     }
 
     fn measures_delays(&self) -> bool {
@@ -79,7 +82,7 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> System for Cluster<'_, M> {
         true
     }
 
-    fn load(&self, _: u64) -> Monitor {
+    fn load(&self, _seed: u64) -> Monitor {
         Monitor::new(self.quorums, P::HAS_OWNERS, self.setting.nodes.len())
     }
 
@@ -97,6 +100,7 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> System for Cluster<'_, M> {
         framed_size(message) as usize
     }
 
+    /// Returns the size of a response to a client, or `None` for any other output.
     fn answer(&self, output: &Output) -> Option<usize> {
         let Output::Answer { token, reply } = output else { return None };
         (*token != RUNNER_TOKEN).then(|| framed_size(reply) as usize)

@@ -28,8 +28,9 @@ pub(super) struct Monitor {
     pub(super) catch_up: CatchUpTracker,
     /// The nodes that currently claim to be the leader.
     pub(super) leaders: NodeSet,
-    /// The longest period without a leader so far, and when `leaders` last changed.
-    leaderless_period: (Time, Time),
+    /// The longest period without a leader that had ended by `leaders_changed_at`.
+    longest_past_leaderless_period: Time,
+    leaders_changed_at: Time,
     /// The status that each node last reported.
     pub(super) statuses: BTreeMap<NodeId, Status>,
 }
@@ -43,14 +44,16 @@ impl Monitor {
             traffic: vec![Traffic::zeroed(); node_count],
             catch_up: CatchUpTracker::new(node_count),
             leaders: NodeSet::EMPTY,
-            leaderless_period: (0, 0),
+            longest_past_leaderless_period: 0,
+            leaders_changed_at: 0,
             statuses: BTreeMap::new(),
         }
     }
 
     /// Resets the counters at the start of the measurement.
     pub(super) fn reset(&mut self, now: Time) {
-        self.leaderless_period = (0, now);
+        self.longest_past_leaderless_period = 0;
+        self.leaders_changed_at = now;
         self.votes.fast_slots = 0;
         self.votes.chosen_slots = 0;
         self.traffic.fill(Traffic::zeroed());
@@ -58,13 +61,14 @@ impl Monitor {
 
     /// Returns the longest period without a leader since the measurement started.
     pub(super) fn longest_leaderless_period(&self, now: Time) -> Time {
-        let (longest, since) = self.leaderless_period;
-        if self.leaders.is_empty() { longest.max(now - since) } else { longest }
+        let current_period = if self.leaders.is_empty() { now - self.leaders_changed_at } else { 0 };
+        self.longest_past_leaderless_period.max(current_period)
     }
 
     fn set_leaders(&mut self, now: Time, leaders: NodeSet) {
         if leaders != self.leaders {
-            self.leaderless_period = (self.longest_leaderless_period(now), now);
+            self.longest_past_leaderless_period = self.longest_leaderless_period(now);
+            self.leaders_changed_at = now;
             self.leaders = leaders;
         }
     }
@@ -129,6 +133,7 @@ impl<P: StoreNode> Load<P> for Monitor {
 
     fn mended(&mut self, _: Duration) {}
 
+    /// Always true, because the benchmark's steps decide when the run ends.
     fn has_recovered(&self, _: NodeSet, _: &World<P>) -> bool {
         true
     }

@@ -23,8 +23,8 @@ use crate::{
     steps::{RUNNER_TOKEN, Runner, StepEvent, check_interrupted, compare_digests, node_index, run_steps},
 };
 
-/// Runs the benchmark once in the simulator. `make` creates each node's process, and `seed` determines all random
-/// numbers.
+/// Runs the benchmark once in the simulator. `make_process` creates each node's process, and `seed` determines all
+/// random numbers.
 ///
 /// # Errors
 ///
@@ -35,10 +35,10 @@ pub(crate) fn simulate<P: StoreNode>(
     quorums: Quorums,
     seed: u64,
     stop: &AtomicBool,
-    make: impl Fn(NodeId) -> P,
+    make_process: impl Fn(NodeId) -> P,
 ) -> Result<Outcome, String> {
     let timer_length = if let Kind::Own { timer_length, .. } = contender.kind { Some(timer_length) } else { None };
-    let cluster = Cluster { setting, quorums, make, timer_length };
+    let cluster = Cluster { setting, quorums, make_process, timer_length };
     let mut no_watcher = ();
     let engine = Engine::new(&cluster, cluster.conditions(), !seed, &mut no_watcher);
 
@@ -115,9 +115,8 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Simulation<'_, P, M> {
         match event {
             SimEvent::RequestArrives(node, token, request) => {
                 let bytes = framed_size(&request) as usize;
-                if !self.engine.request(node, Request::client(token, request), bytes)
-                    && !self.powered_off.contains(node)
-                {
+                let was_delivered = self.engine.request(node, Request::client(token, request), bytes);
+                if !was_delivered && !self.powered_off.contains(node) {
                     // The node is down. The client notices after a short time and retries on another node.
                     let retry_at = self.now() + self.setting.timing.heartbeat / 5;
                     self.schedule(retry_at, StepEvent::Wake(Alarm::Retry(token)));
@@ -190,6 +189,7 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Simulation<'_, P, M> {
             Fault::Slow(node, factor) => self.engine.slow_down(index_of(node), factor),
             Fault::SlowDisk(node, factor) => self.engine.slow_disk(index_of(node), factor),
             Fault::SlowLink(node, rate) => self.engine.set_rate(index_of(node), Some(rate)),
+            // `refuse` marks the node's disk as lost.
             Fault::Replace(node) if !self.engine.world().is_up(NodeId(node)) => self.engine.refuse(index_of(node)),
             Fault::Replace(_) => {}
             Fault::Add(_) | Fault::Remove(_) | Fault::Swap(..) => {
@@ -226,10 +226,8 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Simulation<'_, P, M> {
     /// `paxos members` does.
     fn advance_membership_change(&mut self) {
         let Some((joins, leaves)) = self.membership_changes.front().copied() else { return };
-        self.agenda.enter(
-            self.now() + (self.setting.timing.heartbeat / 2).max(MILLISECOND),
-            SimEvent::AdvanceMembershipChange,
-        );
+        let retry_interval = (self.setting.timing.heartbeat / 2).max(MILLISECOND);
+        self.agenda.enter(self.now() + retry_interval, SimEvent::AdvanceMembershipChange);
 
         let Some(leader) = self.engine.load.leaders.iter().next() else { return };
         let Some(current) = self.engine.world().process(leader).configuration() else { return };
@@ -238,7 +236,8 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Simulation<'_, P, M> {
         let joins = joins.map(|node| (node, node.to_string()));
         let rule = self.contender.quorum_rule(voters.len() as u8);
 
-        match (Goal { joins, only_learns: false, leaves, rule: Some(rule) }).next(current) {
+        let goal = Goal { joins, only_learns: false, leaves, rule: Some(rule) };
+        match goal.next(current) {
             Ok(Some(next)) => {
                 _ = self.engine.request(leader, Request::client(RUNNER_TOKEN, Ask::Change(Box::new(next))), 0);
             }
@@ -276,8 +275,8 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Runner for Simulation<'_, P, M> {
             check_interrupted(self.stop)?;
 
             // Requests that arrive at the same time go first, so that a node can process them in one batch.
-            let next = self.agenda.next_at().map_or(deadline, |at| at.min(deadline));
-            if self.engine.next_before(next) {
+            let next_event_at = self.agenda.next_at().map_or(deadline, |at| at.min(deadline));
+            if self.engine.next_before(next_event_at) {
                 self.collect_node_outputs();
             } else if let Some((_, event)) = self.agenda.next_before(deadline) {
                 self.handle_event(event);
@@ -348,6 +347,7 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Runner for Simulation<'_, P, M> {
             self.engine.request(node, Request::client(RUNNER_TOKEN, Ask::Status), 0);
         }
         self.run_until(1, |_| false)?;
+
         if self.engine.load.statuses.values().all(|status| status.applied == Slot(0)) {
             return Ok(()); // registers have no log, and report no facts
         }
@@ -363,9 +363,10 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Runner for Simulation<'_, P, M> {
         let violated = self.engine.world().violated(&invariants);
 
         verdict.agreement = Some(violated.is_none() && self.membership_changes.is_empty());
-        verdict.why.extend(
-            self.membership_changes.drain(..).next().map(|_| "a membership change did not complete".to_owned()),
-        );
+        if !self.membership_changes.is_empty() {
+            self.membership_changes.clear();
+            verdict.why.push("a membership change did not complete".to_owned());
+        }
         verdict.why.extend(violated.map(|invariant| format!("the run violates {invariant}")));
         compare_digests(&self.engine.load.statuses, verdict);
         Ok(())
