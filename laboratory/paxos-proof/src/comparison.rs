@@ -31,6 +31,8 @@ use crate::trusted::stop::{Line, Outcome, Stop};
 use crate::trusted::term::{Sort, Term};
 use crate::trusted::value::Value;
 
+const MAX_PROBE_ITERATIONS: usize = 3;
+
 #[test]
 fn interpreter_allows_every_step_of_basic_paxos() {
     assert_samples_are_allowed(
@@ -63,15 +65,13 @@ fn comparison_catches_bugs_in_the_library() {
         ("Slot.next()", "Slot.0"),
     ];
 
-    for (protocol, samples, bugs) in [(&BASIC, &BASIC_SAMPLES, &basic_bugs[..]), (&SMALL, &SMALL_SAMPLES, &small_bugs)]
-    {
+    let test_cases = [(&BASIC, &BASIC_SAMPLES, &basic_bugs[..]), (&SMALL, &SMALL_SAMPLES, &small_bugs)];
+    for (protocol, samples, bugs) in test_cases {
         let program = read_program(protocol);
         for (function, substitute) in bugs {
             let mut buggy_library = library();
-            assert!(
-                buggy_library.insert(function, buggy_library[substitute]).is_some(),
-                "the library has no {function}"
-            );
+            let replaced_rule = buggy_library.insert(function, buggy_library[substitute]);
+            assert!(replaced_rule.is_some(), "the library has no {function}");
 
             let is_caught =
                 samples.iter().any(|sample| find_matching_path(&program, &buggy_library, sample).unwrap().is_none());
@@ -139,7 +139,7 @@ struct Coverage {
 /// Searches for an interpreter path that does the same as the compiled code did in `sample`, and returns its coverage.
 fn find_matching_path(program: &Program, library: &Library, sample: &Sample) -> Outcome<Option<Coverage>> {
     let state_type = if matches!(sample.method, Method::Probe(_)) { "Probe" } else { "Replica" };
-    let state = program.symbolic_value_of(state_type, "state")?;
+    let symbolic_state = program.symbolic_value_of(state_type, "state")?;
     let out = Value::Handle("Effects", [].into());
     let (method_name, arguments) = match &sample.method {
         Method::Step(_) => ("step", vec![program.symbolic_value_of("Event", "input")?, out]),
@@ -154,7 +154,7 @@ fn find_matching_path(program: &Program, library: &Library, sample: &Sample) -> 
 
     // Assign the sample's values to the symbols in the state and the input.
     let mut model = Model::new();
-    extend_model(&mut model, &equals_tree(&state, &sample.before), true);
+    extend_model(&mut model, &equals_tree(&symbolic_state, &sample.before), true);
     if let Method::Step(input) | Method::Replay(input) = &sample.method {
         extend_model(&mut model, &equals_tree(&arguments[0], input), true);
     }
@@ -166,7 +166,7 @@ fn find_matching_path(program: &Program, library: &Library, sample: &Sample) -> 
             return Ok(());
         }
 
-        let mut machine = Machine::new(program, library, &environment, path, state.clone());
+        let mut machine = Machine::new(program, library, &environment, path, symbolic_state.clone());
         let result = machine.call_method(&WORLD, method_name, arguments.clone())?;
         let Some((mut conditions, missing_effect_count)) = environment.path_conditions(&machine) else { return Ok(()) };
         if missing_effect_count > 0 {
@@ -228,10 +228,8 @@ impl SampleEnvironment<'_> {
         let Some(symbol) = unassigned_symbol else { return formula.is(true) };
 
         let assign = |number: &u64| Model::from([(as_atom(&symbol).unwrap(), *number)]);
-        self.cluster
-            .domain(symbol.sort())
-            .iter()
-            .any(|number| self.is_satisfiable(formula.conjuncts(), &assign(number)))
+        let candidates = self.cluster.domain(symbol.sort());
+        candidates.iter().any(|number| self.is_satisfiable(formula.conjuncts(), &assign(number)))
     }
 
     /// Substitutes the known values into a term. Fresh symbols, whose names start with `new!`, take their values from
@@ -256,7 +254,7 @@ impl Environment for SampleEnvironment<'_> {
     /// sample's effects. Cutting a loop short is safe, because it can only make the test fail.
     fn run_loop(&self, machine: &mut Machine<'_>, _: &Line, iteration: Iteration<'_>) -> Outcome<()> {
         let is_probe = matches!(self.sample.method, Method::Probe(_));
-        let max_iterations = if is_probe { 3 } else { self.sample.effects.len() };
+        let max_iterations = if is_probe { MAX_PROBE_ITERATIONS } else { self.sample.effects.len() };
 
         // One extra pass lets the loop exit.
         for _ in 0..=max_iterations {

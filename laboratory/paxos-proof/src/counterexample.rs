@@ -20,7 +20,7 @@ use crate::trusted::stop::{Line, Outcome};
 use crate::trusted::term::{Sort, Term};
 use crate::trusted::value::{Projection, Value};
 
-/// Writes the report for a goal that z3 couldn't prove.
+/// Writes the report for a *goal* (one formula of the proof) that z3 couldn't prove.
 pub(crate) struct Explainer<'a> {
     pub(crate) program: &'a Program,
     pub(crate) sources: &'a Sources,
@@ -29,7 +29,6 @@ pub(crate) struct Explainer<'a> {
     pub(crate) z3: Z3,
 }
 
-/// The report for an unproved goal.
 pub(crate) struct Failure {
     /// The name of the claim or invariant that the goal belongs to.
     pub(crate) name: String,
@@ -40,31 +39,34 @@ impl FailureReporter for Explainer<'_> {
     type Report = Failure;
 
     fn counterexample(&mut self, goal: &Goal<'_>) -> Outcome<Option<Failure>> {
-        let mut text = String::new();
         // Try majority quorums first. If only other quorums yield a counterexample, the report has to list them.
-        let notation = if let Some(notation) = search::find_smallest(&mut self.z3, self.program, goal, true)? {
-            notation
-        } else if let Some(notation) = search::find_smallest(&mut self.z3, self.program, goal, false)? {
-            let [phase1_quorums, phase2_quorums] =
-                [Sort::Quorum1, Sort::Quorum2].map(|sort| notation.format_quorums(sort));
+        let mut search = |has_majorities| search::find_smallest(&mut self.z3, self.program, goal, has_majorities);
+        let mut smallest = search(true)?;
+        if smallest.is_none() {
+            smallest = search(false)?;
+        }
+        let Some(notation) = smallest else { return Ok(None) };
+
+        let mut text = String::new();
+        if !notation.cluster.has_majorities {
+            let phase1_quorums = notation.format_quorums(Sort::Quorum1);
+            let phase2_quorums = notation.format_quorums(Sort::Quorum2);
             _ = writeln!(
                 text,
                 "Suppose that the phase 1 quorums are {phase1_quorums} and the phase 2 quorums are {phase2_quorums}."
             );
-            notation
-        } else {
-            return Ok(None);
-        };
+        }
 
         // Describe the initial state. The proof of `Ballot::above` has no actions, and no cluster to describe.
-        if let Some(world) = goal.world.as_ref().filter(|_| !self.program.protocol.actions.is_empty()) {
+        let has_cluster = !self.program.protocol.actions.is_empty();
+        if has_cluster && let Some(world) = &goal.world {
             text += &self.describe_history(&notation, world)?;
             if let Some(case) = goal.case {
                 text += &describe_state(&notation, &world.field("me")?, case)?;
             }
             if goal.is_about_other {
-                text +=
-                    &describe_state(&notation, &world.field("other")?, goal.case.expect("only a case has two nodes"))?;
+                let case = goal.case.expect("only a case has two nodes");
+                text += &describe_state(&notation, &world.field("other")?, case)?;
             }
         }
 
@@ -73,7 +75,7 @@ impl FailureReporter for Explainer<'_> {
             text += &self.describe_action(&notation, case)?;
         }
         text += &self.describe_violation(&notation, goal);
-        if goal.world.is_some() && !self.program.protocol.actions.is_empty() {
+        if goal.world.is_some() && has_cluster {
             text += UNREACHABLE_NOTE;
             text += if self.is_edited { SEARCH_EDITED_HELP } else { SEARCH_HELP };
         }
@@ -98,6 +100,7 @@ impl Explainer<'_> {
         let mut facts = String::new();
         for predicate in self.program.statements.iter().filter(|statement| statement.kind == StatementKind::History) {
             let Value::Table(_, table) = world.field("history")?.field(&predicate.name)? else { continue };
+
             let variables = Value::tuple(self.program.parameter_variables(&predicate.code)?).leaves()?;
             for row in notation.present_rows(&table)? {
                 let names = variables.iter().filter_map(notation::variable_name);
@@ -225,6 +228,7 @@ impl Explainer<'_> {
                     goal.witnesses.iter().map(|(name, value)| format!("{name} = {}", notation.format_term(value)));
                 let binding_list = bindings.collect::<Vec<_>>().join(", ");
                 let for_clause = if binding_list.is_empty() { binding_list } else { format!(" for {binding_list}") };
+
                 let file = statement.code.body.line.file;
                 format!("{} is now false{for_clause}. It is defined in {file}.\n", statement.name)
             }
@@ -262,8 +266,9 @@ fn describe_state(notation: &Notation, node: &Value, case: &Case) -> Outcome<Str
         let in_memory = notation.format_value(value)?;
         let on_disk = notation.format_value(&node.field("disk")?.project(&Projection::Field(name.clone()))?)?;
         _ = writeln!(text, "    {name}: {in_memory}");
-        if (loses_records || matches!(case.trace.action, Action::Restart | Action::Checkpoint)) && in_memory != on_disk
-        {
+
+        let disk_matters = loses_records || matches!(case.trace.action, Action::Restart | Action::Checkpoint);
+        if disk_matters && in_memory != on_disk {
             _ = writeln!(text, "    {name} after a restart: {on_disk}");
         }
     }

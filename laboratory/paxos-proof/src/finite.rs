@@ -68,9 +68,11 @@ impl FiniteCluster {
             Operator::Or => Term::any(operands),
             _ => {
                 let term = term.with_operands(operands.collect());
-                let value =
-                    as_atom(&term).and_then(|atom| self.built_in_value(&atom).or_else(|| value_of(&atom, term.sort())));
-                value.map_or(term.clone(), |number| Term::literal(term.sort(), number))
+                let Some(atom) = as_atom(&term) else { return term };
+                match self.built_in_value(&atom).or_else(|| value_of(&atom, term.sort())) {
+                    Some(number) => Term::literal(term.sort(), number),
+                    None => term,
+                }
             }
         }
     }

@@ -104,8 +104,8 @@ pub fn prove(task: &Task) -> Report {
 }
 
 fn try_to_prove(task: &Task) -> Result<Report, String> {
-    let Some(protocol) = [&BASIC, &SMALL, &ROLES, &LEARNER].into_iter().find(|protocol| protocol.name == task.protocol)
-    else {
+    let protocols = [&BASIC, &SMALL, &ROLES, &LEARNER];
+    let Some(protocol) = protocols.into_iter().find(|protocol| protocol.name == task.protocol) else {
         return Err(format!("unknown proof `{}`: expected one of {}", task.protocol, PROOFS.join(", ")));
     };
 
@@ -119,11 +119,11 @@ fn try_to_prove(task: &Task) -> Result<Report, String> {
     let mut goal_table = String::new();
     let is_edited = !task.edits.is_empty();
     for (program, statements) in [(&ballot_program, ballot_statements), (&program, selected_statements)] {
-        let mut explainer =
-            Explainer { program, sources: &sources, is_edited, z3: Z3::start().map_err(explain_error)? };
-        match induction::prove(program, &statements, task.try_first, &mut solver, &mut explainer)
-            .map_err(explain_error)?
-        {
+        let z3 = Z3::start().map_err(explain_error)?;
+        let mut explainer = Explainer { program, sources: &sources, is_edited, z3 };
+        let verdict = induction::prove(program, &statements, task.try_first, &mut solver, &mut explainer);
+
+        match verdict.map_err(explain_error)? {
             Verdict::Proved(goal_counts) => {
                 for (name, count) in goal_counts.iter().filter(|(_, count)| *count > 0) {
                     _ = writeln!(goal_table, "    {name:24}{count:5}");
@@ -142,7 +142,6 @@ fn try_to_prove(task: &Task) -> Result<Report, String> {
     )))
 }
 
-/// Lists what the proof doesn't cover.
 fn describe_limitations(program: &Program) -> String {
     let mut text = "not covered by this proof:\n".to_owned();
     for limitation in program.protocol.not_covered {

@@ -16,7 +16,7 @@ fn main() -> ExitCode {
         Ok(tasks) => tasks,
         Err(error) => {
             eprint!("error: {error}\n\n{USAGE}");
-            return ExitCode::from(2);
+            return ExitCode::from(USAGE_EXIT_CODE);
         }
     };
 
@@ -77,6 +77,8 @@ fn parse_tasks(arguments: &[String]) -> Result<Vec<Task>, String> {
 
     Ok(vec![task])
 }
+
+const USAGE_EXIT_CODE: u8 = 2;
 
 const USAGE: &str = "\
 Usage: cargo xtask prove [PROOF [OPTIONS]]

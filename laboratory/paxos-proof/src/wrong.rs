@@ -1,7 +1,8 @@
 //! Deliberate bugs for testing the prover. Each *wrong rule* is a small edit that breaks one of the protocol's rules in
 //! the real source code, and the proof must fail when it is applied.
 //!
-//! To try one, run `cargo xtask prove basic --wrong M3c`. Names such as `M3c` refer to `docs/src/mistakes.md`.
+//! To try one, run `cargo xtask prove basic --wrong M3c`. Codes such as `M3c` identify the known bugs that
+//! `docs/src/mistakes.md` explains.
 
 /// A text replacement in one source file. It affects only the prover's in-memory copy, and never the file on disk.
 #[derive(Clone, Copy)]
@@ -51,7 +52,7 @@ pub const WRONG_RULES: &[WrongRule] = &[
     basic("prepare-not-synced", "BallotsAreUsedOnce", BASIC_PROPOSER, "out.send_after_sync(", "out.send("),
     basic("M7", "OnlyChosenIsLearned", BASIC_LEARNER, "self.quorums.is_phase2(*voters)", "true"),
     basic("wrong-quorum", "ProposalsAreSafe", BASIC_PROPOSER, "is_phase1(*promised_by)", "is_phase2(*promised_by)"),
-    basic("same-round", "BallotsGrow", BALLOT, "node > seen.node", "node >= seen.node"),
+    basic("same-round", "BallotsGrow", BALLOT_FILE, "node > seen.node", "node >= seen.node"),
     basic("checkpoint-without-promise", "PromisesAreKept", BASIC_ACCEPTOR, "|_| self.promised > voted", "|_| voted.is_none()"),
 
     small("lowest-vote", "ProposalsAreSafe", "max_by_key", "min_by_key"),
@@ -69,33 +70,32 @@ pub const WRONG_RULES: &[WrongRule] = &[
     roles("page-without-mark", "PagesTellTheTruth", MULTI_ACCEPTOR, "pages::send(&self.votes, self.from,", "pages::send(&self.votes, Slot(0),"),
     roles("vote-below-promise", "PagesTellTheTruth", MULTI_ACCEPTOR,
         "refuse(from, ballot, promised, Phase::Decide, out);\n            return false;", "refuse(from, ballot, promised, Phase::Decide, out);"),
-    roles("joined-not-synced", "VotesAreRemembered", JOINED, "out.send_after_sync(", "out.send("),
+    roles("joined-not-synced", "VotesAreRemembered", ACCEPTOR_JOINED, "out.send_after_sync(", "out.send("),
     roles("joined-not-replayed", "VotesAreRemembered", MULTI_ACCEPTOR, "self.votes.insert_all(proposals.slots().start, proposals.votes());", ""),
-    roles("full-page-is-last", "PagesTellTheTruth", PAGES, "sent == PAGE {\n            return page(from, Until::Ask(slot)",
+    roles("full-page-is-last", "PagesTellTheTruth", ACCEPTOR_PAGES, "sent == PAGE {\n            return page(from, Until::Ask(slot)",
         "sent == 1 { return page(from, Until::End"),
-    roles("ask-completes", "GapFollowsPages", ELECTION, "Some(Until::End) => self.gap", "Some(Until::End | Until::Ask(_)) => self.gap"),
-    roles("first-vote", "HighestSoFar", ELECTION, "is_none_or(|other| other.ballot < vote.ballot)", "is_none()"),
-    roles("last-mark-of-pages", "PagesAreKnown", ELECTION, "answer.chosen.max(Some(chosen))", "Some(chosen)"),
-    roles("next-stays", "Bookkeeping", LEAD, "self.next = self.next.max(slot);", ""),
-    roles("lead-always-stands", "LeaderForgetsOnlyChosen", LEAD, "&& !lead.stands(slot, chosen)", "&& !lead.stands(Slot(0), chosen)"),
+    roles("ask-completes", "GapFollowsPages", PROPOSER_ELECTION, "Some(Until::End) => self.gap", "Some(Until::End | Until::Ask(_)) => self.gap"),
+    roles("first-vote", "HighestSoFar", PROPOSER_ELECTION, "is_none_or(|other| other.ballot < vote.ballot)", "is_none()"),
+    roles("last-mark-of-pages", "PagesAreKnown", PROPOSER_ELECTION, "answer.chosen.max(Some(chosen))", "Some(chosen)"),
+    roles("next-stays", "Bookkeeping", PROPOSER_LEAD, "self.next = self.next.max(slot);", ""),
+    roles("lead-always-stands", "LeaderForgetsOnlyChosen", PROPOSER_LEAD, "&& !lead.stands(slot, chosen)", "&& !lead.stands(Slot(0), chosen)"),
     roles("record-of-a-refusal", "RecordsHaveAnOrigin", MULTI_ACCEPTOR, "refuse(from, ballot, promised, Phase::Decide, out);",
         "out.persist(Record::Accepted(slot, Vote { ballot, value: Entry::Noop }));"),
     roles("behind-an-empty-move", "MemoryIsOnDisk", MULTI_ACCEPTOR, "self.from = self.from.max(slot);",
         "let mut none = SharedSlots::new(); none.move_below(slot, &mut self.votes, |_, _| loop {}); self.promised = None;"),
-    roles("list-at-its-end", "NoPanic", JOINED, "self.votes.insert_all(start,", "self.votes.insert_all(end,"),
+    roles("list-at-its-end", "NoPanic", ACCEPTOR_JOINED, "self.votes.insert_all(start,", "self.votes.insert_all(end,"),
 
-    learner("push-in-the-middle", "NoPanic", OPEN_SLOTS, "Some((_, tally)) if slots.start < tally.end => {}", ""),
-    learner("mark-of-higher-ballot", "OnlyConfirmedIsLearned", OPEN_SLOTS, "leader == tally.ballot &&", "leader >= tally.ballot &&"),
-    learner("mark-without-value", "OnlyConfirmedIsLearned", OPEN_SLOTS, "tally.ballot && tally.known =>", "tally.ballot =>"),
-    learner("mark-inside-a-run", "CutAtTheMark", OPEN_SLOTS, "self.cut(upto);", ""),
-    learner("votes-of-any-ballot", "CountedVotesWereCast", TALLY, "if self.ballot == ballot {", "if self.ballot >= ballot {"),
-    learner("over-a-gap", "DeliveredInOrder", OPEN_SLOTS, "*first == learned", "*first >= learned"),
-    learner("record-above-mark", "RecordsAreTrue", VOTES, "upto.min(self.learned())", "self.learned()"),
+    learner("push-in-the-middle", "NoPanic", LEARNER_OPEN_SLOTS, "Some((_, tally)) if slots.start < tally.end => {}", ""),
+    learner("mark-of-higher-ballot", "OnlyConfirmedIsLearned", LEARNER_OPEN_SLOTS, "leader == tally.ballot &&", "leader >= tally.ballot &&"),
+    learner("mark-without-value", "OnlyConfirmedIsLearned", LEARNER_OPEN_SLOTS, "tally.ballot && tally.known =>", "tally.ballot =>"),
+    learner("mark-inside-a-run", "CutAtTheMark", LEARNER_OPEN_SLOTS, "self.cut(upto);", ""),
+    learner("votes-of-any-ballot", "CountedVotesWereCast", LEARNER_TALLY, "if self.ballot == ballot {", "if self.ballot >= ballot {"),
+    learner("over-a-gap", "DeliveredInOrder", LEARNER_OPEN_SLOTS, "*first == learned", "*first >= learned"),
+    learner("record-above-mark", "RecordsAreTrue", LEARNER_VOTES, "upto.min(self.learned())", "self.learned()"),
     learner("replay-trusts-votes", "ValueIsTrue", MULTI_LEARNER,
         "self.proposal(slot, ballot, value, true)", "self.learn_chosen(slot, value, out)"),
 ];
 
-/// Creates a wrong rule for Basic Paxos.
 const fn basic(
     name: &'static str,
     broken_invariant: &'static str,
@@ -127,7 +127,6 @@ const fn roles(
     WrongRule { name, protocol: "roles", broken_invariant, edit: Edit { file, old, new } }
 }
 
-/// Creates a wrong rule for the Multi-Paxos learner.
 const fn learner(
     name: &'static str,
     broken_invariant: &'static str,
@@ -142,18 +141,18 @@ const fn learner(
 const BASIC_ACCEPTOR: &str = "crates/paxos-acceptor/src/single.rs";
 const BASIC_PROPOSER: &str = "crates/paxos-proposer/src/single.rs";
 const BASIC_LEARNER: &str = "crates/paxos-learner/src/single.rs";
-const BALLOT: &str = "crates/paxos-messages/src/ballot.rs";
+const BALLOT_FILE: &str = "crates/paxos-messages/src/ballot.rs";
 
 // The files that the `roles` and `learner` rules edit.
 const MULTI_ACCEPTOR: &str = "crates/paxos-acceptor/src/multi.rs";
-const JOINED: &str = "crates/paxos-acceptor/src/multi/joined.rs";
-const PAGES: &str = "crates/paxos-acceptor/src/multi/pages.rs";
-const ELECTION: &str = "crates/paxos-proposer/src/multi/election.rs";
-const LEAD: &str = "crates/paxos-proposer/src/multi/lead.rs";
+const ACCEPTOR_JOINED: &str = "crates/paxos-acceptor/src/multi/joined.rs";
+const ACCEPTOR_PAGES: &str = "crates/paxos-acceptor/src/multi/pages.rs";
+const PROPOSER_ELECTION: &str = "crates/paxos-proposer/src/multi/election.rs";
+const PROPOSER_LEAD: &str = "crates/paxos-proposer/src/multi/lead.rs";
 const MULTI_LEARNER: &str = "crates/paxos-learner/src/multi.rs";
-const OPEN_SLOTS: &str = "crates/paxos-learner/src/multi/open_slots.rs";
-const TALLY: &str = "crates/paxos-learner/src/multi/tally.rs";
-const VOTES: &str = "crates/paxos-learner/src/multi/votes.rs";
+const LEARNER_OPEN_SLOTS: &str = "crates/paxos-learner/src/multi/open_slots.rs";
+const LEARNER_TALLY: &str = "crates/paxos-learner/src/multi/tally.rs";
+const LEARNER_VOTES: &str = "crates/paxos-learner/src/multi/votes.rs";
 
 /// The code with which the Basic Paxos proposer checks whether a reported vote is the highest so far.
 const HIGHER_VOTE_CHECK: &str = "reported.as_ref().map(|vote| vote.ballot) > highest.as_ref().map(|vote| vote.ballot)";

@@ -51,14 +51,14 @@ fn rules_match_the_compiled_code_and_injected_bugs_are_caught() {
     let mut untested_rules = BTreeSet::new();
     for (name, rule) in &library {
         ORIGINAL_RULE.set(Some(*rule));
-        if ![discard_side_effects, corrupt_result, return_zero].into_iter().any(|bug: Rule| is_caught(name, bug)) {
-            untested_rules.extend(name.split('(').next());
+        let generic_bugs: [Rule; 3] = [discard_side_effects, corrupt_result, return_zero];
+        if !generic_bugs.into_iter().any(|bug| is_caught(name, bug)) {
+            let name_without_arguments = name.split('(').next();
+            untested_rules.extend(name_without_arguments);
         }
     }
-    assert_eq!(
-        untested_rules,
-        [RULES_TESTED_BY_STEPS, HANDLE_RULES, PROOF_ONLY_RULES].into_iter().flat_map(str::split_whitespace).collect()
-    );
+    let exceptions = [RULES_TESTED_BY_STEPS, HANDLE_RULES, PROOF_ONLY_RULES];
+    assert_eq!(untested_rules, exceptions.into_iter().flat_map(str::split_whitespace).collect());
 
     // Confusing two similar functions must be caught too.
     for (name, substitute) in SIMILAR_FUNCTIONS {
@@ -92,7 +92,7 @@ const RULES_TESTED_BY_STEPS: &str = "BTreeMap.clear BTreeMap.keys BTreeMap.remov
     Option.filter Option.into_iter Option.take Quorums.is_fast Quorums.is_phase1 Quorums.is_phase2 Quorums.members Vec.chain
     Vec.collect Vec.extend Vec::new";
 
-/// Rules that only return a handle. The behaviour lies in the rules that receive the handle.
+/// Rules that only return a *handle*, an opaque placeholder. The behaviour lies in the rules that receive it.
 const HANDLE_RULES: &str = "Effects.outputs Effects.records Effects::new FirstOfList.and_later NodeId";
 
 /// Rules for the built-in functions of `claims/` and `invariants/`, which have no compiled counterpart.
@@ -155,10 +155,8 @@ fn corrupt(value: &Value) -> Outcome<Value> {
         Value::Enum(name, _) if &**name == "Option" => Value::none(),
         Value::Table(kind, table) if *table == Table::EMPTY => {
             let key = Term::variable("key", if *kind == Collection::Set { Sort::Node } else { Sort::Slot });
-            Value::Table(
-                *kind,
-                Table::from_row(Row { key: key.into(), is_present: Term::boolean(true), item: Value::unit() }),
-            )
+            let row = Row { key: key.into(), is_present: Term::boolean(true), item: Value::unit() };
+            Value::Table(*kind, Table::from_row(row))
         }
         Value::Table(kind, table) => Value::Table(*kind, table.filter(|_| Ok(Term::boolean(false)))?),
         Value::List(_) => Value::List([].into()),
@@ -204,7 +202,6 @@ fn probe_samples() -> Vec<Sample> {
     samples
 }
 
-/// Returns a random state for the probes to start from.
 fn random_state(random: &mut Random) -> Probe<u64> {
     let slot = |random: &mut Random| Slot(random.below(5) as u64);
     let node = |random: &mut Random| NodeId(random.below(3) as u8 + 1);

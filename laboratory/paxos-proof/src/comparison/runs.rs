@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 
-use paxos_process::{Effects, EffectsOf, Event, NodeId, NodeSet, Process};
+use paxos_process::{Effects, EffectsOf, Event, EventOf, NodeId, NodeSet, Process};
 use paxos_quorums::Quorums;
 
 use super::tree::DebugTree;
@@ -14,6 +14,7 @@ use crate::trusted::term::Sort;
 
 const RUN_COUNT: u64 = 300;
 const STEPS_PER_RUN: usize = 150;
+const NODE_COUNT: usize = 3;
 
 /// A recorded call to the compiled code, with the state before and after it and the effects that it produced.
 pub(super) struct Sample {
@@ -62,8 +63,8 @@ impl Sample {
             Method::Step(argument) | Method::Replay(argument) | Method::Checkpoint(argument) => argument,
             Method::Probe(_) => &self.before,
         };
-        let highest =
-            |sort| [&self.before, argument, &self.after].map(|tree| tree.highest(sort)).into_iter().fold(1, u64::max);
+        let trees = [&self.before, argument, &self.after];
+        let highest = |sort| trees.iter().map(|tree| tree.highest(sort)).fold(1, u64::max);
 
         FiniteCluster {
             ballots: (1..=highest(Sort::Ballot)).collect(),
@@ -89,57 +90,83 @@ pub(super) fn collect_samples<P: Process + Clone + Debug>(
 
     for seed in 0..RUN_COUNT {
         let mut random = Random { state: seed };
+        let reorder_limit = 4 << (seed % 4);
+
         // Each node is a replica and the records on its disk.
         let mut nodes = [1, 2, 3].map(|id| (new_replica(NodeId(id), quorums), Vec::<P::Record>::new()));
-        // The messages in flight, each with its recipient's index and its sender's ID.
-        let mut network: Vec<(usize, NodeId, P::Message)> = Vec::new();
+        let mut network: Vec<InFlight<P::Message>> = Vec::new();
 
         for _ in 0..STEPS_PER_RUN {
-            // Out of 40 rolls, 4 fire a timer, 1 restarts a node and 7 submit a request. The rest pick a message, which
-            // is duplicated in 2 cases, lost in 4, and otherwise delivered once.
-            let (index, event) = match random.below(40) {
-                0..4 => (random.below(3), Event::Timeout(timers[random.below(timers.len())])),
-                4 => (random.below(3), Event::Start),
-                roll if roll < 12 || network.is_empty() => {
-                    (random.below(3), Event::Request(requests[random.below(requests.len())].clone()))
-                }
-                roll => {
-                    // The seed determines how far messages can be reordered.
-                    let reorder_window = network.len().min(4 << (seed % 4));
-                    let position = network.len() - 1 - random.below(reorder_window);
-                    let (to, from, message) =
-                        if roll < 14 { network[position].clone() } else { network.remove(position) };
-                    if roll > 35 {
-                        continue;
-                    }
-                    (to, Event::Receive { from, message })
-                }
+            let Some((index, event)) = pick_event::<P>(&mut random, &mut network, reorder_limit, requests, timers)
+            else {
+                continue;
             };
 
             let id = NodeId(index as u8 + 1);
-            let (node, disk) = &mut nodes[index];
+            let (replica, disk) = &mut nodes[index];
+
             // On a restart, a new replica replays the disk before it handles `Start`.
             if event == Event::Start {
                 if has_checkpoints {
-                    recorder.record_call(node, Method::Checkpoint, format!("{:?}", node.checkpoint()), |_, _| {});
+                    recorder.record_call(replica, Method::Checkpoint, format!("{:?}", replica.checkpoint()), |_, _| {});
                 }
-                *node = new_replica(id, quorums);
+                *replica = new_replica(id, quorums);
                 for record in disk.iter() {
-                    recorder.record_call(node, Method::Replay, format!("{record:?}"), |node, _| {
+                    recorder.record_call(replica, Method::Replay, format!("{record:?}"), |node, _| {
                         node.replay(record.clone());
                     });
                 }
             }
 
-            let out = recorder.record_call(node, Method::Step, format!("{event:?}"), |node, out| node.step(event, out));
+            let out =
+                recorder.record_call(replica, Method::Step, format!("{event:?}"), |node, out| node.step(event, out));
             disk.extend(out.records);
             for send in out.sends.into_iter().chain(out.sends_after_sync) {
-                network.extend(send.to.iter().map(|to| (usize::from(to.0) - 1, id, send.message.clone())));
+                for to in send.to.iter() {
+                    let recipient_index = usize::from(to.0) - 1;
+                    network.push(InFlight { recipient_index, from: id, message: send.message.clone() });
+                }
             }
         }
     }
 
     recorder.by_kind.into_values().flatten().collect()
+}
+
+#[derive(Clone)]
+struct InFlight<M> {
+    recipient_index: usize,
+    from: NodeId,
+    message: M,
+}
+
+/// Picks the next event and the index of the node that handles it, or returns `None` if a message is lost. Only the
+/// newest `reorder_limit` messages can be picked.
+fn pick_event<P: Process>(
+    random: &mut Random,
+    network: &mut Vec<InFlight<P::Message>>,
+    reorder_limit: usize,
+    requests: &[P::Request],
+    timers: &[P::Timer],
+) -> Option<(usize, EventOf<P>)> {
+    // Out of 40 rolls, 4 fire a timer, 1 restarts a node and 7 submit a request. The rest pick a message, which is
+    // duplicated in 2 cases, lost in 4, and otherwise delivered once.
+    match random.below(40) {
+        0..4 => Some((random.below(NODE_COUNT), Event::Timeout(timers[random.below(timers.len())]))),
+        4 => Some((random.below(NODE_COUNT), Event::Start)),
+        roll if roll < 12 || network.is_empty() => {
+            Some((random.below(NODE_COUNT), Event::Request(requests[random.below(requests.len())].clone())))
+        }
+        roll => {
+            let is_duplicated = roll < 14;
+            let is_lost = roll > 35;
+
+            let position = network.len() - 1 - random.below(network.len().min(reorder_limit));
+            let InFlight { recipient_index, from, message } =
+                if is_duplicated { network[position].clone() } else { network.remove(position) };
+            if is_lost { None } else { Some((recipient_index, Event::Receive { from, message })) }
+        }
+    }
 }
 
 /// Keeps a limited number of samples of each kind, because most calls are alike and the interesting ones are rare. Two

@@ -23,18 +23,17 @@ impl DebugTree {
     pub(super) fn parse(text: &str) -> Self {
         // Put spaces around punctuation, so that splitting at whitespace yields the tokens. A range `a..b` becomes two
         // children.
-        let spaced_text: String = text
-            .replace("..", ",")
-            .chars()
-            .map(|character| {
-                if character.is_ascii_punctuation() && character != '_' {
-                    format!(" {character} ")
-                } else {
-                    character.into()
-                }
-            })
-            .collect();
-        Self::parse_tokens(&mut spaced_text.split_whitespace().collect::<Vec<_>>().into_iter().peekable())
+        let mut spaced_text = String::new();
+        for character in text.replace("..", ",").chars() {
+            if character.is_ascii_punctuation() && character != '_' {
+                spaced_text.extend([' ', character, ' ']);
+            } else {
+                spaced_text.push(character);
+            }
+        }
+
+        let tokens: Vec<&str> = spaced_text.split_whitespace().collect();
+        Self::parse_tokens(&mut tokens.into_iter().peekable())
     }
 
     fn parse_tokens(tokens: &mut Peekable<IntoIter<&str>>) -> Self {
@@ -62,7 +61,11 @@ impl DebugTree {
     fn with_slots_as_keys(self) -> Self {
         match (self.name.as_str(), self.children.as_slice()) {
             ("Slots", [list]) => {
-                Self::slot_map(list.children.iter().map(|pair| (pair.children[0].to_number(), &pair.children[1])))
+                let entries = list.children.iter().map(|pair| {
+                    let (slot, value) = (&pair.children[0], &pair.children[1]);
+                    (slot.to_number(), value)
+                });
+                Self::slot_map(entries)
             }
             ("SharedSlots", [chunks]) => Self::slot_map(chunks.children.iter().flat_map(|chunk| {
                 // A chunk holds either a range of a shared list or a single value.
@@ -70,12 +73,13 @@ impl DebugTree {
                     [list, start, end] => &list.children[start.to_number() as usize..end.to_number() as usize],
                     single_value => single_value,
                 };
-                (chunk.key.as_ref().expect("a piece has a slot").to_number()..).zip(values)
+                let first_slot = chunk.key.as_ref().expect("a piece has a slot").to_number();
+                (first_slot..).zip(values)
             })),
             ("Proposals", [first, ballot, votes]) => {
                 let end = Self::slot(first.to_number() + votes.children.len() as u64);
-                let values =
-                    Self::slot_map((first.to_number()..).zip(votes.children.iter().map(|vote| &vote.children[1])));
+                let vote_values = votes.children.iter().map(|vote| &vote.children[1]);
+                let values = Self::slot_map((first.to_number()..).zip(vote_values));
                 Self { children: vec![first.clone(), end, ballot.clone(), values], ..Self::default() }
             }
             _ => self,
@@ -86,7 +90,8 @@ impl DebugTree {
     /// are strictly increasing.
     pub(super) fn keyed_by_slot(items: &[&Self]) -> Option<Self> {
         let entries = items.iter().map(|item| (item.children[0].to_number(), *item));
-        entries.clone().is_sorted_by(|(slot, _), (next_slot, _)| slot < next_slot).then(|| Self::slot_map(entries))
+        let is_increasing = entries.clone().is_sorted_by(|(slot, _), (next_slot, _)| slot < next_slot);
+        is_increasing.then(|| Self::slot_map(entries))
     }
 
     fn slot_map<'a>(entries: impl Iterator<Item = (u64, &'a Self)>) -> Self {
@@ -130,6 +135,7 @@ pub(super) fn equals_tree(value: &Value, tree: &DebugTree) -> Term {
     let fields_match = |fields: &Fields| {
         Term::all(fields.iter().zip(&tree.children).map(|((_, field), child)| equals_tree(field, child)))
     };
+
     match value {
         Value::Term(term) => term.equals(&Term::literal(term.sort(), tree.to_number())),
         Value::Struct(_, fields) => fields_match(fields),
@@ -152,14 +158,17 @@ fn table_equals_tree(kind: Collection, table: &Table, tree: &DebugTree) -> Term 
         let mut numbers = entry.key.as_deref().unwrap_or(entry).key_numbers().into_iter();
         let key = generic_row.key.map_terms(&mut |leaf| Term::literal(leaf.sort(), numbers.next().unwrap())).unwrap();
         let row = table.row_at(&key).unwrap().unwrap();
+
         conditions.push(row.is_present);
         if kind != Collection::Set {
             conditions.push(equals_tree(&row.item, entry));
         }
+
         is_extra_row = is_extra_row.and(&generic_row.key.equals(&key).unwrap().not());
     }
 
-    Term::all(conditions).and(&is_extra_row.not().for_all(&generic_row.key.leaves().unwrap()))
+    let has_no_extra_rows = is_extra_row.not().for_all(&generic_row.key.leaves().unwrap());
+    Term::all(conditions).and(&has_no_extra_rows)
 }
 
 /// Adds the values to `model` that make a formula from [`equals_tree`] evaluate to `truth`. The formula's quantifiers

@@ -35,7 +35,11 @@ impl Notation {
             Sort::Bool => (number == 1).to_string(),
             Sort::Node => format!("n{number}"),
             Sort::Ballot if number == 0 => "b0.0".into(),
-            Sort::Ballot => format!("b{}.{}", number.div_ceil(3), (number + 2) % 3 + 1),
+            Sort::Ballot => {
+                let round = number.div_ceil(3);
+                let node = (number + 2) % 3 + 1;
+                format!("b{round}.{node}")
+            }
             Sort::Slot => format!("s{number}"),
             Sort::Value => ["no-op", "a", "b"].get(number as usize).copied().unwrap_or("c").into(),
             Sort::Quorum1 | Sort::Quorum2 => {
@@ -56,14 +60,15 @@ impl Notation {
     /// Fills in the placeholders in a statement's `#[shown]` text. A statement without that attribute is formatted as
     /// its name followed by the values.
     pub(super) fn format_sentence(&self, statement: &Statement, bindings: &[(Rc<str>, Term)]) -> String {
-        let slot_binding = ("SLOT".into(), Term::arbitrary_slot());
         let default_template =
             || bindings.iter().fold(statement.name.to_string(), |text, (name, _)| format!("{text} {{{name}}}"));
-        let template = statement.sentence.clone().unwrap_or_else(default_template);
-        bindings
-            .iter()
-            .chain([&slot_binding])
-            .fold(template, |text, (name, value)| text.replace(&format!("{{{name}}}"), &self.format_term(value)))
+        let mut sentence = statement.sentence.clone().unwrap_or_else(default_template);
+
+        let slot_binding = ("SLOT".into(), Term::arbitrary_slot());
+        for (name, value) in bindings.iter().chain([&slot_binding]) {
+            sentence = sentence.replace(&format!("{{{name}}}"), &self.format_term(value));
+        }
+        sentence
     }
 
     /// Formats an event as a verb phrase, such as "receives … from n1".
@@ -93,11 +98,9 @@ impl Notation {
         Ok(match value {
             Value::Term(term) => self.format_term(term),
             Value::Struct(name, _) if &**name == "Vote" => {
-                format!(
-                    "{} in {}",
-                    self.format_value(&value.field("value")?)?,
-                    self.format_value(&value.field("ballot")?)?
-                )
+                let voted_value = self.format_value(&value.field("value")?)?;
+                let ballot = self.format_value(&value.field("ballot")?)?;
+                format!("{voted_value} in {ballot}")
             }
             Value::Struct(_, fields) => self.format_fields(fields)?,
             Value::Enum(enum_name, _) => {
@@ -111,20 +114,18 @@ impl Notation {
                 }
             }
             Value::Table(Collection::Set, table) => {
-                let keys = self
-                    .present_rows(table)?
-                    .iter()
-                    .map(|row| self.format_value(&row.key))
-                    .collect::<Outcome<Vec<_>>>()?;
+                let mut keys = Vec::new();
+                for row in self.present_rows(table)? {
+                    keys.push(self.format_value(&row.key)?);
+                }
                 format!("{{{}}}", keys.join(","))
             }
             Value::Table(_, table) => {
-                let format_entry =
-                    |row: &Row| Ok(format!("{}: {}", self.format_value(&row.key)?, self.format_value(&row.item)?));
-                format!(
-                    "{{{}}}",
-                    self.present_rows(table)?.iter().map(format_entry).collect::<Outcome<Vec<_>>>()?.join(", ")
-                )
+                let mut entries = Vec::new();
+                for row in self.present_rows(table)? {
+                    entries.push(format!("{}: {}", self.format_value(&row.key)?, self.format_value(&row.item)?));
+                }
+                format!("{{{}}}", entries.join(", "))
             }
             other => other.type_name(),
         })
@@ -172,6 +173,7 @@ impl Notation {
                 format!("{name} {}", self.format_value(value)?)
             });
         }
+
         Ok(if parts.len() == 1 { parts.remove(0) } else { format!("({})", parts.join(", ")) })
     }
 

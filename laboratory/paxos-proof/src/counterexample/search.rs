@@ -27,20 +27,37 @@ pub(super) fn find_smallest(
     let entry_values = if has_no_op { vec![1, 2, 0] } else { vec![1, 2] };
     let cluster =
         FiniteCluster { ballots: vec![1, 2, 3, 4], slots: vec![0, 1, 2], values: entry_values, has_majorities };
+
     let expand = |term: &Term| cluster.expand(term, &|_, _| None);
-    let mut formulas: Vec<Term> = axioms().iter().chain(&goal.query(false)).map(expand).collect();
+    let use_hints = false;
+    let mut formulas: Vec<Term> = axioms().iter().chain(&goal.query(use_hints)).map(expand).collect();
+    formulas.extend(next_slot_bounds(&formulas));
 
-    // The expanded quantifiers don't cover the slot after the last one, so keep every `slot + 1` within range.
-    let is_increment = |term: &&Term| *term.operator() == Operator::Plus && term.operands()[1].as_literal() == Some(1);
-    let next_slots =
-        formulas.iter().flat_map(Term::subterms).filter(is_increment).filter(|term| term.sort() == Sort::Slot);
-    let slot_bounds: BTreeMap<String, Term> =
-        next_slots.map(|slot| (slot.to_string(), slot.less_than(&Term::literal(Sort::Slot, 3)))).collect();
-    formulas.extend(slot_bounds.into_values());
+    let atoms = declare_atoms(&cluster, &mut formulas);
+    let atoms = sort_for_minimisation(atoms);
 
-    // Collect the atoms whose values z3 must find, and restrict each one to its domain.
+    z3.execute(&format!("(reset)(set-option :rlimit 0){SORT_DEFINITIONS}{}", smt_script(&formulas)))?;
+    let Some(atom_values) = minimise(z3, &cluster, &atoms)? else { return Ok(None) };
+    let model = atoms.iter().filter_map(as_atom).zip(atom_values).collect();
+    Ok(Some(Notation { cluster, model }))
+}
+
+/// Returns bounds that keep every `slot + 1` within range, since the expanded quantifiers cover only slots 0 to 2.
+fn next_slot_bounds(formulas: &[Term]) -> Vec<Term> {
+    let mut bounds = BTreeMap::new();
+    for term in formulas.iter().flat_map(Term::subterms) {
+        let is_increment = *term.operator() == Operator::Plus && term.operands()[1].as_literal() == Some(1);
+        if is_increment && term.sort() == Sort::Slot {
+            bounds.insert(term.to_string(), term.less_than(&Term::literal(Sort::Slot, 3)));
+        }
+    }
+    bounds.into_values().collect()
+}
+
+/// Returns the atoms whose values z3 must find, and adds formulas that restrict each one to its domain.
+fn declare_atoms(cluster: &FiniteCluster, formulas: &mut Vec<Term>) -> Vec<Term> {
     let mut atoms = Vec::new();
-    for symbol in symbols(&formulas).values() {
+    for symbol in symbols(formulas).values() {
         for arguments in cluster.cartesian_product(symbol.operands().iter().map(Term::sort)) {
             let term = symbol.with_operands(arguments);
             match as_atom(&term).and_then(|atom| cluster.built_in_value(&atom)) {
@@ -49,50 +66,57 @@ pub(super) fn find_smallest(
             }
         }
     }
-    let non_boolean_atoms = atoms.iter().filter(|term| term.sort() != Sort::Bool);
-    formulas.extend(
-        non_boolean_atoms
-            .map(|term| Term::any(cluster.domain(term.sort()).iter().map(|number| equals_number(term, *number)))),
-    );
+
+    for atom in atoms.iter().filter(|atom| atom.sort() != Sort::Bool) {
+        let domain = cluster.domain(atom.sort());
+        formulas.push(Term::any(domain.iter().map(|number| equals_number(atom, *number))));
+    }
+
     // These tautologies declare the atoms that appear in no other formula.
-    formulas.extend(atoms.iter().filter(|term| term.sort() == Sort::Bool).map(|term| term.or(&term.not())));
+    for atom in atoms.iter().filter(|atom| atom.sort() == Sort::Bool) {
+        formulas.push(atom.or(&atom.not()));
+    }
+    atoms
+}
 
-    // Reverse the history's atoms, so that facts about high ballots and nodes are eliminated first and the low ones
-    // remain.
-    let is_in_history = |term: &Term| term.to_string().contains("history.");
-    let (history_atoms, other_atoms): (Vec<Term>, Vec<Term>) = atoms.into_iter().partition(is_in_history);
-    let mut atoms: Vec<Term> = history_atoms.into_iter().rev().chain(other_atoms).collect();
-    atoms.sort_by_key(minimisation_order);
+/// Starts with any counterexample and minimises one atom at a time. Returns the atoms' final values.
+fn minimise(z3: &mut Z3, cluster: &FiniteCluster, atoms: &[Term]) -> Outcome<Option<Vec<u64>>> {
+    let Some(mut atom_values) = solve(z3, &Term::boolean(true), atoms)? else { return Ok(None) };
 
-    // Start with any counterexample, and then minimise one atom at a time.
-    z3.execute(&format!("(reset)(set-option :rlimit 0){SORT_DEFINITIONS}{}", smt_script(&formulas)))?;
-    let Some(mut atom_values) = solve(z3, &Term::boolean(true), &atoms)? else { return Ok(None) };
     let mut pending_assertions = Vec::new();
-    for (index, term) in atoms.iter().enumerate() {
+    for (index, atom) in atoms.iter().enumerate() {
         let current_value = atom_values[index];
-        for candidate in cluster.domain(term.sort()).iter().take_while(|candidate| **candidate != current_value) {
-            z3.execute(
-                &pending_assertions.drain(..).map(|assertion| format!("(assert {assertion})")).collect::<String>(),
-            )?;
-            if let Some(smaller_values) = solve(z3, &equals_number(term, *candidate), &atoms)? {
+        for candidate in cluster.domain(atom.sort()).iter().take_while(|candidate| **candidate != current_value) {
+            let commands = pending_assertions.drain(..).map(|assertion| format!("(assert {assertion})"));
+            z3.execute(&commands.collect::<String>())?;
+
+            if let Some(smaller_values) = solve(z3, &equals_number(atom, *candidate), atoms)? {
                 atom_values = smaller_values;
                 break;
             }
         }
-        pending_assertions.push(equals_number(term, atom_values[index]));
+        pending_assertions.push(equals_number(atom, atom_values[index]));
     }
 
-    Ok(Some(Notation { cluster, model: atoms.iter().filter_map(as_atom).zip(atom_values).collect() }))
+    Ok(Some(atom_values))
+}
+
+fn sort_for_minimisation(atoms: Vec<Term>) -> Vec<Term> {
+    let is_in_history = |term: &Term| term.to_string().contains("history.");
+    let (history_atoms, other_atoms): (Vec<Term>, Vec<Term>) = atoms.into_iter().partition(is_in_history);
+
+    // Reverse the history's atoms, so that facts about high ballots and nodes are eliminated first.
+    let mut atoms: Vec<Term> = history_atoms.into_iter().rev().chain(other_atoms).collect();
+    atoms.sort_by_key(minimisation_order);
+    atoms
 }
 
 /// Returns an atom's position in the order of minimisation. A counterexample is easiest to read if it loses no records,
 /// and after that, if its history is short.
 fn minimisation_order(term: &Term) -> usize {
     let text = term.to_string();
-    [".lost", "history.reported", "history.voted", "history."]
-        .iter()
-        .position(|pattern| text.contains(pattern))
-        .unwrap_or(usize::MAX)
+    let patterns = [".lost", "history.reported", "history.voted", "history."];
+    patterns.iter().position(|pattern| text.contains(pattern)).unwrap_or(usize::MAX)
 }
 
 fn equals_number(term: &Term, number: u64) -> Term {
@@ -104,8 +128,10 @@ fn solve(z3: &mut Z3, constraint: &Term, atoms: &[Term]) -> Outcome<Option<Vec<u
     let verdict = z3.execute(&format!(
         "(push)(assert {constraint})(set-option :rlimit {MAX_SOLVER_STEPS})(check-sat)(set-option :rlimit 0)"
     ))?;
+    let is_satisfiable = verdict == "sat";
 
-    let eval_commands = atoms.iter().filter(|_| verdict == "sat").map(|term| format!("(eval {term} :completion true)"));
+    let atoms_to_read = if is_satisfiable { atoms } else { &[] };
+    let eval_commands = atoms_to_read.iter().map(|term| format!("(eval {term} :completion true)"));
     let reply = z3.execute(&format!("{}(pop)", eval_commands.collect::<String>()))?;
 
     let parse_number = |word: &str| match word {
@@ -114,7 +140,7 @@ fn solve(z3: &mut Z3, constraint: &Term, atoms: &[Term]) -> Outcome<Option<Vec<u
         _ => word.parse().map_err(|_| Stop::Solver(format!("z3 returned the unexpected value `{word}`"))),
     };
     let values: Vec<u64> = reply.lines().map(parse_number).collect::<Outcome<_>>()?;
-    Ok((verdict == "sat" && values.len() == atoms.len()).then_some(values))
+    Ok((is_satisfiable && values.len() == atoms.len()).then_some(values))
 }
 
 /// Defines every sort as the integers, to match the encoding in `finite.rs`.

@@ -1,8 +1,9 @@
-//! The model of a cluster. It lists everything that can happen as [`Case`]s for the induction, by exploring every path
-//! of every [`Action`].
+//! The model of a cluster. It explores every path of every [`Action`], and lists the results as [`Case`]s for the
+//! induction.
 //!
-//! The *world* consists of two nodes and the history. The node `me` takes the action, while `other` stands for any
-//! other node, whose invariants must still hold afterwards. Each node has these fields:
+//! The *world* is the modelled state: two nodes, and the *history* of everything that has happened. The node `me` takes
+//! the action, while `other` stands for any other node, whose invariants must still hold afterwards. Each node has
+//! these fields:
 //!
 //! - `id` is its ID, and `memory` is its running replica.
 //! - `disk` is a new replica that has replayed the records that will survive the next crash. A restart copies it to
@@ -128,7 +129,11 @@ impl<'a> Cluster<'a> {
     /// Returns a world about which nothing is known. Worlds with different prefixes have no symbols in common.
     pub(crate) fn symbolic_world(&self, prefix: &str) -> Outcome<Value> {
         let mut fields = vec![("history", history::symbolic(self.program, prefix)?)];
-        for name in ["me", "other"].into_iter().filter(|_| !self.program.protocol.actions.is_empty()) {
+        if self.program.protocol.actions.is_empty() {
+            return Ok(Value::with_fields("World", fields));
+        }
+
+        for name in ["me", "other"] {
             let mut node = vec![
                 ("id", Term::symbol(&format!("{prefix}{name}.id"), Sort::Node, &[]).into()),
                 ("memory", self.program.symbolic_value_of("Replica", &format!("{prefix}{name}.memory"))?),
@@ -147,6 +152,7 @@ impl<'a> Cluster<'a> {
     pub(crate) fn statement_formula(&self, statement: &Statement, world: &Value, node: &str) -> Outcome<Term> {
         let arguments =
             if statement.kind == StatementKind::NodeInvariant { vec![world.field(node)?] } else { Vec::new() };
+
         let mut path = Path::default();
         let machine = Machine::new(self.program, self.library, self, &mut path, Value::unit());
         let formula =
@@ -155,19 +161,24 @@ impl<'a> Cluster<'a> {
     }
 
     fn run_action(&self, action: Action, world: &Value, path: &mut Path) -> Outcome<()> {
-        self.last_cut_point
-            .replace((action != Action::Init).then(|| CutPoint { world: world.clone(), loop_function: None }));
+        let start = (action != Action::Init).then(|| CutPoint { world: world.clone(), loop_function: None });
+        self.last_cut_point.replace(start);
         self.trace.replace(Trace::new(action));
 
         let machine = &mut Machine::new(self.program, self.library, self, path, world.clone());
-        machine.assume(&world.field("me")?.field("id")?.equals(&world.field("other")?.field("id")?)?.not())?;
+        let my_id = world.field("me")?.field("id")?;
+        let other_id = world.field("other")?.field("id")?;
+        machine.assume(&my_id.equals(&other_id)?.not())?;
 
         match action {
             Action::Init => initialise(machine)?,
             Action::Step => self.step(machine)?,
             Action::Restart => restart(machine, "me", machine.get(&node_field("me", "disk"))?)?,
             Action::Checkpoint => checkpoint(machine)?,
-            Action::Forget => new_replica(machine, "me").and_then(|replica| restart(machine, "me", replica))?,
+            Action::Forget => {
+                let replica = new_replica(machine, "me")?;
+                restart(machine, "me", replica)?;
+            }
             Action::Replay => {
                 let record = fork_on_variant(machine, &self.program.symbolic_value_of("Record", "record")?, 1)?;
                 self.trace.borrow_mut().event = Some(record.clone());
@@ -182,6 +193,7 @@ impl<'a> Cluster<'a> {
 
     /// Passes an arbitrary event to the node. A message must have been sent before it can be received.
     fn step(&self, machine: &mut Machine<'_>) -> Outcome<()> {
+        // Fork twice: on the event, and on its message, request or timer.
         let event = fork_on_variant(machine, &self.program.symbolic_value_of("Event", "event")?, 2)?;
         self.trace.borrow_mut().event = Some(event.clone());
 
@@ -196,9 +208,9 @@ impl<'a> Cluster<'a> {
             _ => {}
         }
 
-        machine
-            .call_method(&node_field("me", "memory"), "step", vec![event, Value::Handle("Effects", [].into())])
-            .map(|_| ())
+        let out = Value::Handle("Effects", [].into());
+        machine.call_method(&node_field("me", "memory"), "step", vec![event, out])?;
+        Ok(())
     }
 
     /// Applies the pending effects and adds a case that requires the invariants to hold at this point.
@@ -210,10 +222,8 @@ impl<'a> Cluster<'a> {
             machine.get(&node_field("me", field))?.check_type(&symbolic_replica)?;
         }
 
-        self.add_case(
-            machine,
-            Obligation::Invariants(CutPoint { world: machine.get(&WORLD)?, loop_function: loop_function.cloned() }),
-        );
+        let cut_point = CutPoint { world: machine.get(&WORLD)?, loop_function: loop_function.cloned() };
+        self.add_case(machine, Obligation::Invariants(cut_point));
         Ok(())
     }
 
@@ -275,7 +285,6 @@ fn node_field(node: &str, field: &str) -> Place {
     WORLD.join(Projection::Field(node.into())).join(Projection::Field(field.into()))
 }
 
-/// Reads a boolean field of the node `me`.
 fn my_flag(machine: &Machine<'_>, name: &str) -> Outcome<Term> {
     machine.get(&node_field("me", name))?.to_term(Sort::Bool)
 }
@@ -284,7 +293,9 @@ fn new_replica(machine: &mut Machine<'_>, node: &str) -> Outcome<Value> {
     let Some(constructor) = machine.program.function("Replica::new") else {
         return unsupported("a `Replica` without a `new` function");
     };
-    machine.call_code(&*constructor.code.clone()?, Scope::new(), vec![machine.get(&node_field(node, "id"))?, quorums()])
+    let code = constructor.code.clone()?;
+    let id = machine.get(&node_field(node, "id"))?;
+    machine.call_code(&code, Scope::new(), vec![id, quorums()])
 }
 
 fn initialise(machine: &mut Machine<'_>) -> Outcome<()> {
@@ -325,7 +336,8 @@ fn fork_on_variant(machine: &mut Machine<'_>, value: &Value, depth: usize) -> Ou
         && depth > 0
     {
         for (index, variant) in variants.iter().enumerate() {
-            if index + 1 == variants.len() || machine.fork()? {
+            let is_last = index + 1 == variants.len();
+            if is_last || machine.fork()? {
                 let fields = map_fields(&variant.fields, |field| fork_on_variant(machine, field, depth - 1))?;
                 return Ok(Value::variant(name, &variant.name, fields));
             }

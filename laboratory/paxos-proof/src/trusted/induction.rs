@@ -1,4 +1,5 @@
-//! The inductive proof: the invariants hold initially, every case preserves them, and they imply the claims.
+//! The inductive proof: the invariants hold initially, every case preserves them, and they imply the *claims* (the
+//! safety properties).
 //!
 //! Each conjunct of an invariant in each case becomes a [`Goal`], and z3 must show that the goal's negation contradicts
 //! the assumptions. Leaving out an assumption can only make that harder, so the hints in `#[uses]` don't have to be
@@ -14,7 +15,6 @@ use super::stop::{Outcome, unsupported};
 use super::term::{Operator, Term};
 use super::value::Value;
 
-/// The result of a proof.
 pub(crate) enum Verdict<T> {
     /// Contains the name of each statement and the number of goals proved for it.
     Proved(Vec<(String, usize)>),
@@ -40,7 +40,7 @@ pub(crate) struct Goal<'a> {
     pub(crate) is_about_other: bool,
     /// The case that the goal belongs to, or `None` for a claim that follows from the invariants.
     pub(crate) case: Option<&'a Case>,
-    /// The world in which the assumptions hold.
+    /// The cluster state in which the assumptions hold.
     pub(crate) world: Option<Value>,
     assumptions: Rc<[Formula<'a>]>,
     /// The facts of the case and the negation of the goal.
@@ -66,9 +66,9 @@ pub(crate) fn prove<R: FailureReporter>(
     solver: &mut Solver,
     reporter: &mut R,
 ) -> Outcome<Verdict<R::Report>> {
-    let count_claims =
-        |candidates: &mut dyn Iterator<Item = &Statement>| candidates.filter(|statement| statement.is_claim).count();
-    if count_claims(&mut statements.iter().copied()) != count_claims(&mut program.statements.iter()).max(1) {
+    let selected_claim_count = statements.iter().filter(|statement| statement.is_claim).count();
+    let total_claim_count = program.statements.iter().filter(|statement| statement.is_claim).count();
+    if total_claim_count == 0 || selected_claim_count != total_claim_count {
         return unsupported("a proof that has no claims or leaves one out");
     }
 
@@ -85,12 +85,13 @@ pub(crate) fn prove<R: FailureReporter>(
         }
     }
 
-    let mut goal_counts = Vec::new();
+    // `None` stands for the assertions in the source.
     let mut to_prove: Vec<_> =
         statements.iter().filter(|statement| statement.kind != StatementKind::History).copied().map(Some).collect();
     to_prove.push(None);
     to_prove.sort_by_key(|statement| Some(statement_name(*statement)) != try_first);
 
+    let mut goal_counts = Vec::new();
     for statement in to_prove {
         let goals = induction.goals(statement, &feasible_cases)?;
         if let Some(report) = find_failure(&goals, solver, reporter)? {
@@ -116,13 +117,7 @@ fn find_failure<R: FailureReporter>(
 ) -> Outcome<Option<R::Report>> {
     let mut hard_goals = Vec::new();
     for goal in goals {
-        let hinted_query = goal.query(true);
-        // An assertion has no hints and often needs no invariants, so try it without any first.
-        if goal.statement.is_none() && solver.refutes(&goal.negation, Attempt::Quick)?
-            || solver.refutes(&hinted_query, Attempt::Quick)?
-            || solver.refutes(&hinted_query, Attempt::Fresh { max_steps: 500_000, seed: 0 })?
-            || solver.refutes(&goal.query(false), Attempt::Fresh { max_steps: 1_000_000, seed: 1 })?
-        {
+        if prove_with_short_attempts(goal, solver)? {
             continue;
         }
 
@@ -133,16 +128,38 @@ fn find_failure<R: FailureReporter>(
     }
 
     for goal in hard_goals {
-        let mut is_proved = false;
-        for seed in 1..=4 {
-            is_proved = is_proved
-                || solver.refutes(&goal.query(seed % 2 == 0), Attempt::Fresh { max_steps: 3_000_000, seed })?;
-        }
-        if !is_proved {
+        if !prove_with_long_attempts(goal, solver)? {
             return Ok(Some(reporter.give_up(goal)));
         }
     }
     Ok(None)
+}
+
+fn prove_with_short_attempts(goal: &Goal<'_>, solver: &mut Solver) -> Outcome<bool> {
+    // An assertion has no hints and often needs no invariants, so try it without any first.
+    if goal.statement.is_none() && solver.refutes(&goal.negation, Attempt::Quick)? {
+        return Ok(true);
+    }
+
+    let hinted_query = goal.query(true);
+    if solver.refutes(&hinted_query, Attempt::Quick)?
+        || solver.refutes(&hinted_query, Attempt::Fresh { max_steps: 500_000, seed: 0 })?
+    {
+        return Ok(true);
+    }
+
+    let full_query = goal.query(false);
+    solver.refutes(&full_query, Attempt::Fresh { max_steps: 1_000_000, seed: 1 })
+}
+
+fn prove_with_long_attempts(goal: &Goal<'_>, solver: &mut Solver) -> Outcome<bool> {
+    for seed in 1..=4 {
+        let use_hints = seed % 2 == 0;
+        if solver.refutes(&goal.query(use_hints), Attempt::Fresh { max_steps: 3_000_000, seed })? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// Turns statements and cases into goals.
@@ -182,9 +199,8 @@ impl<'a> Induction<'a> {
                     }
                 }
                 (Obligation::Invariants(after), Some(statement)) => {
-                    for formula in
-                        self.formulas_at(after)?.iter().filter(|formula| formula.statement.name == statement.name)
-                    {
+                    let formulas = self.formulas_at(after)?;
+                    for formula in formulas.iter().filter(|formula| formula.statement.name == statement.name) {
                         goals.extend(template.split(&formula.term, formula.is_about_other));
                     }
                 }
@@ -233,6 +249,7 @@ impl<'a> Induction<'a> {
                 | StatementKind::QuietLoopInvariant
                 | StatementKind::Contract => &[],
                 StatementKind::Consequence | StatementKind::MessageInvariant => &["me"],
+                // `#[not_during]` exempts `me` inside this loop.
                 StatementKind::NodeInvariant
                     if point.loop_function.is_some() && point.loop_function == statement.function =>
                 {
@@ -281,9 +298,11 @@ impl Goal<'_> {
             .collect();
 
         let mut goals = Vec::new();
-        for conjunct in
-            formula.conjuncts().iter().filter(|conjunct| !conjunct.is(true) && !assumed_conjuncts.contains(conjunct))
-        {
+        for conjunct in formula.conjuncts() {
+            if conjunct.is(true) || assumed_conjuncts.contains(&conjunct) {
+                continue;
+            }
+
             let mut negation = self.negation.clone();
             let mut witnesses = Vec::new();
             if let Operator::ForAll(binders) = conjunct.operator() {

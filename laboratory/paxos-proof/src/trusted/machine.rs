@@ -41,7 +41,7 @@ pub(crate) struct Machine<'a> {
     pub(crate) lines: Vec<Line>,
     /// The role method that a node in `claims/` has called, for use in a counterexample.
     pub(crate) role_call: Option<RoleCall>,
-    /// The library rules that have run, for the comparison with the compiled code.
+    /// The library rules (models of external functions) that have run, for the comparison with the compiled code.
     pub(crate) used_rules: BTreeSet<&'static str>,
     /// The value of the `return` that is currently unwinding as [`Stop::Return`].
     return_value: Value,
@@ -202,7 +202,10 @@ impl<'a> Machine<'a> {
     pub(crate) fn run_pure<T>(&mut self, compute: impl FnOnce(&mut Self) -> Outcome<T>) -> Outcome<T> {
         let description = "side effects or control flow in an expression that must be pure, such as an assertion, an \
                            invariant or an iterator's closure";
-        self.try_run_pure(compute)?.map_or_else(|| unsupported(description), Ok)
+        match self.try_run_pure(compute)? {
+            Some(result) => Ok(result),
+            None => unsupported(description),
+        }
     }
 
     /// Like [`Self::run_pure`], but returns `None` if the code turns out to be impure.
@@ -251,6 +254,8 @@ impl<'a> Machine<'a> {
     pub(crate) fn fresh_value(&mut self, ty: &Type) -> Outcome<Value> {
         self.reject_if_pure()?;
         let value = self.program.symbolic_value(ty, &self.path.fresh_name(), &[])?;
+
+        // z3 models slots as integers, so rule out the negative ones.
         if let Value::Term(number) = &value
             && number.sort() == Sort::Slot
         {
@@ -278,20 +283,21 @@ impl<'a> Machine<'a> {
     /// Calls a method that is defined in the source.
     pub(crate) fn call_method(&mut self, receiver: &Place, name: &str, mut arguments: Vec<Value>) -> Outcome<Value> {
         let value = self.get(receiver)?;
-        let name = format!("{}::{name}", value.type_name());
-        let Some(function) = self.program.function(&name) else { return unsupported(format!("`{name}`")) };
+        let full_name = format!("{}::{name}", value.type_name());
+        let Some(function) = self.program.function(&full_name) else { return unsupported(format!("`{full_name}`")) };
 
         match function.kind {
             FunctionKind::MutatingMethod => arguments.insert(0, self.mutable_reference(receiver.clone())?),
             FunctionKind::Method => arguments.insert(0, value),
             FunctionKind::Constant | FunctionKind::Plain | FunctionKind::History => {
-                return unsupported(format!("`{name}` as a method"));
+                return unsupported(format!("`{full_name}` as a method"));
             }
         }
 
-        if let Some(contract) = self.program.contract(&name) {
+        if let Some(contract) = self.program.contract(&full_name) {
             self.reject_if_pure()?;
-            return self.environment.call_by_contract(self, contract, &arguments).map(|()| Value::unit());
+            self.environment.call_by_contract(self, contract, &arguments)?;
+            return Ok(Value::unit());
         }
         self.call_function(function, arguments)
     }
@@ -307,6 +313,7 @@ impl<'a> Machine<'a> {
         {
             return Ok(value);
         }
+
         self.call_code(&code, Scope::new(), arguments)
     }
 
@@ -360,7 +367,8 @@ impl<'a> Machine<'a> {
                 let Value::Table(_, table) = self.get(&WORLD)?.field("history")?.field(&name)? else {
                     return unsupported(format!("the history `{name}`"));
                 };
-                Ok(table.contains_key(&self.copy_data(&Value::tuple(arguments))?)?.into())
+                let key = self.copy_data(&Value::tuple(arguments))?;
+                Ok(table.contains_key(&key)?.into())
             }
             Some(function) => {
                 self.program.record_call(function, line);

@@ -11,11 +11,10 @@ pub(crate) struct Path {
     /// The choices that this path must start with.
     prefix: Vec<bool>,
     choices: Vec<bool>,
-    /// The prefixes of the paths that branch off from this one.
-    alternatives: Vec<Vec<bool>>,
+    alternative_prefixes: Vec<Vec<bool>>,
     /// The path condition: the formulas that are assumed to hold on this path.
     facts: Vec<Term>,
-    name_count: usize,
+    fresh_name_count: usize,
 }
 
 /// Calls `run` once for each path, and returns the number of paths.
@@ -25,7 +24,7 @@ pub(crate) fn explore(mut run: impl FnMut(&mut Path) -> Outcome<()>) -> Outcome<
         let Some(prefix) = pending_prefixes.pop() else { return Ok(path_count) };
         let mut path = Path { prefix, ..Path::default() };
         match run(&mut path) {
-            Ok(()) | Err(Stop::End) => pending_prefixes.append(&mut path.alternatives),
+            Ok(()) | Err(Stop::End) => pending_prefixes.append(&mut path.alternative_prefixes),
             Err(stop) => return Err(stop),
         }
     }
@@ -37,8 +36,9 @@ impl Path {
     /// Forks the path. Returns true on one path and false on the other.
     pub(crate) fn fork(&mut self) -> bool {
         let replayed_choice = self.prefix.get(self.choices.len()).copied();
+        // At a new branch, take the `true` side and leave the `false` side to a later path.
         if replayed_choice.is_none() {
-            self.alternatives.push([self.choices.as_slice(), &[false]].concat());
+            self.alternative_prefixes.push([self.choices.as_slice(), &[false]].concat());
         }
 
         let choice = replayed_choice.unwrap_or(true);
@@ -61,7 +61,7 @@ impl Path {
     }
 
     pub(crate) fn has_no_fresh_names(&self) -> bool {
-        self.name_count == 0
+        self.fresh_name_count == 0
     }
 
     /// Adds a fact to the path condition, split into its conjuncts.
@@ -112,8 +112,8 @@ impl Path {
     /// Returns a name that this path hasn't used yet. It can't clash with a name from the source, which never contains
     /// `!`.
     pub(crate) fn fresh_name(&mut self) -> String {
-        self.name_count += 1;
-        format!("new!{}", self.name_count)
+        self.fresh_name_count += 1;
+        format!("new!{}", self.fresh_name_count)
     }
 
     pub(crate) fn fresh_symbol(&mut self, sort: Sort) -> Term {

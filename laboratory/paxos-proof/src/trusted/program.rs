@@ -1,5 +1,5 @@
-//! The program to be proved: the types, functions, claims and invariants in a protocol's files. It also creates
-//! symbolic values of those types.
+//! The program to be proved: the types, functions, *claims* (safety properties) and invariants in a protocol's files.
+//! This file also creates symbolic values of those types.
 
 mod items;
 mod names;
@@ -110,7 +110,6 @@ enum TypeDefinition {
     Alias(Type),
 }
 
-/// The names and types of the fields of a struct or variant.
 pub(crate) type FieldTypes = Vec<(Name, Type)>;
 
 impl Program {
@@ -150,9 +149,9 @@ impl Program {
 
     /// Returns the entry points that the node hasn't called on any path so far.
     pub(crate) fn uncalled_entry_points(&self) -> Vec<&str> {
-        let uncalled =
+        let uncalled_functions =
             self.functions.iter().filter(|(_, function)| function.is_entry_point && !function.is_called.get());
-        uncalled.map(|(name, _)| name.as_str()).collect()
+        uncalled_functions.map(|(name, _)| name.as_str()).collect()
     }
 
     /// Returns the item's fields if it is a struct or variant.
@@ -167,7 +166,8 @@ impl Program {
             (owner, name) => match (owner, self.types.get(owner.unwrap_or(name))?) {
                 (None, TypeDefinition::Struct(fields)) => Some(fields.clone()),
                 (Some(_), TypeDefinition::Enum(variants)) => {
-                    Some(variants.iter().find(|(variant, _)| &**variant == name)?.1.clone())
+                    let (_, fields) = variants.iter().find(|(variant, _)| &**variant == name)?;
+                    Some(fields.clone())
                 }
                 _ => None,
             },
@@ -209,54 +209,57 @@ impl Program {
     /// Returns a value that stands for any value of the type. The names of its symbols start with `name`. Inside a map,
     /// each leaf is a function of `keys`, the keys of all enclosing maps.
     pub(crate) fn symbolic_value(&self, ty: &Type, name: &str, keys: &[Term]) -> Outcome<Value> {
-        let (type_name, arguments) = match ty {
-            Type::Named(type_name, arguments) => (type_name, arguments.as_slice()),
+        match ty {
+            Type::Named(type_name, arguments) => self.symbolic_named_type(type_name, arguments, name, keys),
             Type::Tuple(elements) => {
-                let fields: FieldTypes = elements
-                    .iter()
-                    .enumerate()
-                    .map(|(index, element)| (index.to_string().into(), element.clone()))
-                    .collect();
-                return Ok(Value::Struct("".into(), self.symbolic_fields(&fields, name, keys)?));
+                let to_field = |(index, element): (usize, &Type)| (index.to_string().into(), element.clone());
+                let fields: FieldTypes = elements.iter().enumerate().map(to_field).collect();
+                Ok(Value::Struct("".into(), self.symbolic_fields(&fields, name, keys)?))
             }
-            Type::Unknown => return Ok(Term::symbol(name, Sort::Other, keys).into()),
+            Type::Unknown => Ok(Term::symbol(name, Sort::Other, keys).into()),
             Type::SharedRef(_) | Type::MutableRef(_) | Type::Impl => {
-                return unsupported(format!("a reference or an `impl` type in `{name}`"));
+                unsupported(format!("a reference or an `impl` type in `{name}`"))
             }
-        };
+        }
+    }
 
+    /// Handles the built-in types, and passes any other to [`Self::symbolic_protocol_type`].
+    fn symbolic_named_type(&self, type_name: &Name, arguments: &[Type], name: &str, keys: &[Term]) -> Outcome<Value> {
         match (&**type_name, arguments) {
             ("Option", [content]) => {
                 let is_some = Term::symbol(&format!("{name}?Some"), Sort::Bool, keys);
-                return Ok(Value::some_if(is_some, self.symbolic_value(content, &format!("{name}.Some"), keys)?));
+                Ok(Value::some_if(is_some, self.symbolic_value(content, &format!("{name}.Some"), keys)?))
             }
             ("Range", [bound]) => {
                 let endpoint = |field| self.symbolic_value(bound, &format!("{name}.{field}"), keys);
-                return Ok(Value::range(endpoint("start")?, endpoint("end")?));
+                Ok(Value::range(endpoint("start")?, endpoint("end")?))
             }
             ("NodeSet", []) => {
-                return self.symbolic_table(
-                    Collection::Set,
-                    &Type::named("NodeId"),
-                    &Type::Tuple(Vec::new()),
-                    name,
-                    keys,
-                );
+                let unit = Type::Tuple(Vec::new());
+                self.symbolic_table(Collection::Set, &Type::named("NodeId"), &unit, name, keys)
             }
-            ("Slots", [item]) => return self.symbolic_table(Collection::Slots, &Type::named("Slot"), item, name, keys),
+            ("Slots", [item]) => self.symbolic_table(Collection::Slots, &Type::named("Slot"), item, name, keys),
             ("SharedSlots", [item]) => {
-                return self.symbolic_table(Collection::SharedSlots, &Type::named("Slot"), item, name, keys);
+                self.symbolic_table(Collection::SharedSlots, &Type::named("Slot"), item, name, keys)
             }
-            ("BTreeMap", [key, item]) => return self.symbolic_table(Collection::Map, key, item, name, keys),
+            ("BTreeMap", [key, item]) => self.symbolic_table(Collection::Map, key, item, name, keys),
             // All nodes share the same quorums, and the code can't create different ones.
-            ("Quorums", []) => return Ok(Value::with_fields("Quorums", Vec::new())),
+            ("Quorums", []) => Ok(Value::with_fields("Quorums", Vec::new())),
             // These are the type parameters of `Event`.
-            ("M", []) => return self.symbolic_value(&Type::named("Message"), name, keys),
-            ("T", []) => return self.symbolic_value(&Type::named("Timer"), name, keys),
-            ("Q", []) => return self.symbolic_value(&Type::named("Request"), name, keys),
-            _ => {}
+            ("M", []) => self.symbolic_value(&Type::named("Message"), name, keys),
+            ("T", []) => self.symbolic_value(&Type::named("Timer"), name, keys),
+            ("Q", []) => self.symbolic_value(&Type::named("Request"), name, keys),
+            _ => self.symbolic_protocol_type(type_name, arguments, name, keys),
         }
+    }
 
+    fn symbolic_protocol_type(
+        &self,
+        type_name: &Name,
+        arguments: &[Type],
+        name: &str,
+        keys: &[Term],
+    ) -> Outcome<Value> {
         // The field types are written in terms of `V`, so every type argument must have the sort `Value` too.
         let has_no_fields =
             matches!(self.types.get(type_name), Some(TypeDefinition::Struct(fields)) if fields.is_empty());

@@ -38,7 +38,7 @@ pub(crate) enum Content {
     Code,
     /// Type definitions. Only the listed types and their functions are read.
     Types,
-    /// Claims or invariants. They are written in Rust, but only the prover reads them.
+    /// *Claims* (the properties to prove) or invariants. They are written in Rust, but only the prover reads them.
     Statements,
 }
 
@@ -61,7 +61,6 @@ pub(crate) enum Action {
     Call(usize),
 }
 
-/// The proof of Basic Paxos.
 pub(crate) const BASIC: Protocol = Protocol {
     name: "basic",
     files: &[
@@ -102,7 +101,6 @@ pub(crate) const BASIC: Protocol = Protocol {
     not_covered: &["liveness, the drivers that perform the I/O, and lost disks"],
 };
 
-/// The proof of `paxos-small`.
 pub(crate) const SMALL: Protocol = Protocol {
     name: "small",
     files: &[
@@ -325,7 +323,6 @@ const fn opaque(file: File) -> File {
 
 /// Returns whether the file belongs to the proof itself, as opposed to the source code that rustc compiles.
 pub(crate) fn is_proof_file(path: &str) -> bool {
-    ["laboratory/paxos-proof/claims/", "laboratory/paxos-proof/invariants/"]
-        .iter()
-        .any(|directory| path.starts_with(directory))
+    let directories = ["laboratory/paxos-proof/claims/", "laboratory/paxos-proof/invariants/"];
+    directories.iter().any(|directory| path.starts_with(directory))
 }

@@ -37,10 +37,8 @@ pub(crate) fn axioms() -> Vec<Term> {
     let phase1_quorum = Term::variable("first", Sort::Quorum1);
     let phase2_quorum = Term::variable("second", Sort::Quorum2);
     let node = Term::variable("node", Sort::Node);
-    let quorums_intersect = is_in_quorum(&node, &phase1_quorum)
-        .and(&is_in_quorum(&node, &phase2_quorum))
-        .exists(&[node])
-        .for_all(&[phase1_quorum, phase2_quorum]);
+    let is_in_both = is_in_quorum(&node, &phase1_quorum).and(&is_in_quorum(&node, &phase2_quorum));
+    let quorums_intersect = is_in_both.exists(&[node]).for_all(&[phase1_quorum, phase2_quorum]);
 
     let slot_is_not_negative = Term::arbitrary_slot().less_than(&Term::literal(Sort::Slot, 0)).not();
     let slot_is_below_end = Term::arbitrary_slot().less_than(&Term::literal(Sort::Slot, u64::MAX));
@@ -55,7 +53,8 @@ impl Solver {
         solver.shared_z3.execute(&format!("(set-option :smt.random_seed 0){SORT_DECLARATIONS}"))?;
 
         let [me, other] = ["me.id", "other.id"].map(|name| Term::symbol(name, Sort::Node, &[]));
-        match solver.check_sat(&[me.equals(&other).not()], Attempt::Fresh { max_steps: 1_000_000, seed: 0 })?.as_str() {
+        let nodes_differ = me.equals(&other).not();
+        match solver.check_sat(&[nodes_differ], Attempt::Fresh { max_steps: 1_000_000, seed: 0 })?.as_str() {
             "sat" => Ok(solver),
             result => Err(Stop::Solver(format!(
                 "z3 found no model of the axioms, so they may be contradictory (its result was `{result}`)"
@@ -100,17 +99,16 @@ pub(crate) fn smt_script(formulas: &[Term]) -> String {
 /// Returns one occurrence of each symbol in the formulas, keyed by its name.
 pub(crate) fn symbols(formulas: &[Term]) -> BTreeMap<Rc<str>, Term> {
     let mut occurrences = BTreeMap::new();
-    let mut pending: Vec<&Term> = formulas.iter().collect();
-    while let Some(term) = pending.pop() {
+    let mut pending_terms: Vec<&Term> = formulas.iter().collect();
+    while let Some(term) = pending_terms.pop() {
         if let Operator::Symbol(name) = term.operator() {
             occurrences.entry(name.clone()).or_insert_with(|| term.clone());
         }
-        pending.extend(term.operands());
+        pending_terms.extend(term.operands());
     }
     occurrences
 }
 
-/// A z3 child process.
 pub(crate) struct Z3 {
     child: Child,
     input: ChildStdin,
@@ -137,14 +135,8 @@ impl Z3 {
         // Write on a separate thread. Otherwise, both processes could block on a full pipe.
         let (write_result, reply) = thread::scope(|scope| {
             let writer = scope.spawn(|| input.write_all(commands.as_bytes()));
-            let mut reply = String::new();
-            for line in output.lines().map_while(Result::ok) {
-                if line.trim() == END_MARKER {
-                    return (writer.join(), Some(reply));
-                }
-                reply += &format!("{line}\n");
-            }
-            (writer.join(), None)
+            let reply = read_reply(output);
+            (writer.join(), reply)
         });
 
         match (write_result, reply) {
@@ -153,6 +145,18 @@ impl Z3 {
             (_, None) => Err(Stop::Solver("z3 exited without replying".into())),
         }
     }
+}
+
+/// Reads up to the end marker. Returns `None` if the output ends first.
+fn read_reply(output: &mut BufReader<ChildStdout>) -> Option<String> {
+    let mut reply = String::new();
+    for line in output.lines().map_while(Result::ok) {
+        if line.trim() == END_MARKER {
+            return Some(reply);
+        }
+        reply += &format!("{line}\n");
+    }
+    None
 }
 
 impl Drop for Z3 {

@@ -187,11 +187,14 @@ impl Pattern {
             Self::SharedRef(inner) => inner.is_ambiguous(),
             Self::Fields(_, fields) => fields.iter().any(|(_, field)| field.is_ambiguous()),
             Self::Or(alternatives) => {
-                let mut variants = Vec::new();
+                // Alternatives can't overlap if they are all different variants.
+                let mut seen_variants = Vec::new();
                 for alternative in alternatives {
                     match alternative {
-                        Self::Fields(Some(item), _) if !variants.contains(&item) && !alternative.is_ambiguous() => {
-                            variants.push(item);
+                        Self::Fields(Some(item), _)
+                            if !seen_variants.contains(&item) && !alternative.is_ambiguous() =>
+                        {
+                            seen_variants.push(item);
                         }
                         _ => return true,
                     }

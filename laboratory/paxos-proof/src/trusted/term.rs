@@ -62,6 +62,7 @@ pub(crate) enum Operator {
     Plus,
     Minus,
     IfElse,
+    /// A universal quantifier, with each bound variable's name and sort.
     ForAll(Rc<[(Rc<str>, Sort)]>),
 }
 
@@ -110,10 +111,10 @@ impl Term {
     /// Returns this term and all the terms inside it, in breadth-first order.
     pub(crate) fn subterms(&self) -> Vec<&Self> {
         let mut subterms = vec![self];
-        let mut next = 0;
-        while let Some(term) = subterms.get(next).copied() {
+        let mut next_index = 0;
+        while let Some(term) = subterms.get(next_index).copied() {
             subterms.extend(term.operands());
-            next += 1;
+            next_index += 1;
         }
         subterms
     }
@@ -210,7 +211,7 @@ impl Term {
 
     /// Universally quantifies this formula over `variables`.
     pub(crate) fn for_all(&self, variables: &[Self]) -> Self {
-        let binder = |variable: &Self| match variable.operator() {
+        let to_binder = |variable: &Self| match variable.operator() {
             Operator::Variable { name, .. } => (name.clone(), variable.sort()),
             other => panic!("only a variable can be bound, not {other:?}"),
         };
@@ -219,7 +220,7 @@ impl Term {
             Some(Self::new(Operator::Bound { depth, index }, term.sort(), Vec::new()))
         });
 
-        Self::quantified(variables.iter().map(binder).collect(), body)
+        Self::quantified(variables.iter().map(to_binder).collect(), body)
     }
 
     pub(crate) fn exists(&self, variables: &[Self]) -> Self {
@@ -236,7 +237,10 @@ impl Term {
 
     /// Replaces each of the `variables` with the element of `values` at the same position.
     pub(crate) fn substitute(&self, variables: &[Self], values: &[Self]) -> Self {
-        self.rewrite(0, &|term, _| Some(values[variables.iter().position(|variable| variable == term)?].clone()))
+        self.rewrite(0, &|term, _| {
+            let index = variables.iter().position(|variable| variable == term)?;
+            Some(values[index].clone())
+        })
     }
 
     /// Returns the operands of a conjunction, or just this formula if it isn't one.

@@ -137,7 +137,9 @@ impl Value {
     pub(crate) fn option_content(&self) -> Outcome<Option<(Term, Self)>> {
         match self {
             Self::Enum(name, variants) if &**name == "Option" => {
-                Ok(find_variant(variants, "Some").map(|some| (some.condition.clone(), some.fields[0].1.clone())))
+                let Some(some) = find_variant(variants, "Some") else { return Ok(None) };
+                let (_, content) = &some.fields[0];
+                Ok(Some((some.condition.clone(), content.clone())))
             }
             _ => unsupported(format!("`{}` where an `Option` is expected", self.type_name())),
         }
@@ -160,11 +162,13 @@ impl Value {
                 fields_equal(left, right)
             }
             (Self::Enum(name, left), Self::Enum(other_name, right)) if name == other_name => {
-                let common_variants = left.iter().filter_map(|left| Some((left, find_variant(right, &left.name)?)));
-                let cases = common_variants.map(|(left, right)| {
-                    Ok(left.condition.and(&right.condition).and(&fields_equal(&left.fields, &right.fields)?))
-                });
-                Ok(Term::any(cases.collect::<Outcome<Vec<_>>>()?))
+                let mut cases = Vec::new();
+                for variant in left.iter() {
+                    let Some(other_variant) = find_variant(right, &variant.name) else { continue };
+                    let is_same_variant = variant.condition.and(&other_variant.condition);
+                    cases.push(is_same_variant.and(&fields_equal(&variant.fields, &other_variant.fields)?));
+                }
+                Ok(Term::any(cases))
             }
             (Self::Table(kind, left), Self::Table(other_kind, right))
                 if kind == other_kind && *kind != Collection::Iterator =>
@@ -206,35 +210,15 @@ impl Value {
 
     /// Merges two values into one that equals `then` if the condition holds, and `otherwise` if it doesn't.
     pub(crate) fn if_else(condition: &Term, then: &Self, otherwise: &Self) -> Outcome<Self> {
-        let merge_fields = |left: &Fields, right: &Fields| -> Outcome<Fields> {
-            zip_fields(left, right)?
-                .map(|(name, left, right)| Ok((name.clone(), Self::if_else(condition, left, right)?)))
-                .collect()
-        };
-
         match (then, otherwise) {
             (Self::Term(left), Self::Term(right)) if left.sort() == right.sort() => {
                 Ok(condition.if_else(left, right).into())
             }
             (Self::Struct(name, left), Self::Struct(other_name, right)) if name == other_name => {
-                Ok(Self::Struct(name.clone(), merge_fields(left, right)?))
+                Ok(Self::Struct(name.clone(), merge_fields(condition, left, right)?))
             }
             (Self::Enum(name, left), Self::Enum(other_name, right)) if name == other_name => {
-                let mut variants = Vec::new();
-                for variant in left.iter() {
-                    variants.push(match find_variant(right, &variant.name) {
-                        Some(other) => Variant {
-                            name: variant.name.clone(),
-                            condition: condition.if_else(&variant.condition, &other.condition),
-                            fields: merge_fields(&variant.fields, &other.fields)?,
-                        },
-                        None => Variant { condition: condition.and(&variant.condition), ..variant.clone() },
-                    });
-                }
-                for variant in right.iter().filter(|variant| find_variant(left, &variant.name).is_none()) {
-                    variants.push(Variant { condition: condition.not().and(&variant.condition), ..variant.clone() });
-                }
-                Ok(Self::Enum(name.clone(), variants.into()))
+                Ok(Self::Enum(name.clone(), merge_variants(condition, left, right)?.into()))
             }
             (Self::Table(kind, left), Self::Table(other_kind, right))
                 if kind == other_kind && *kind != Collection::Iterator =>
@@ -268,7 +252,7 @@ impl Value {
 
     /// Returns a key of the same type, with a fresh variable in each leaf.
     pub(crate) fn with_fresh_variables(&self, name: &str) -> Outcome<Self> {
-        self.leaves()?;
+        self.leaves()?; // Rejects a value that can't be a key.
         self.map_terms(&mut |leaf| Term::variable(name, leaf.sort()))
     }
 
@@ -313,6 +297,32 @@ pub(crate) fn map_fields(fields: &Fields, mut transform: impl FnMut(&Value) -> O
 /// Returns whether this is the name of a tuple (the empty name) or of a struct that must derive its ordering.
 pub(crate) fn is_ordered_struct(name: &str) -> bool {
     ["", "Ballot", "Slot", "Vote"].contains(&name)
+}
+
+fn merge_fields(condition: &Term, then: &Fields, otherwise: &Fields) -> Outcome<Fields> {
+    zip_fields(then, otherwise)?
+        .map(|(name, left, right)| Ok((name.clone(), Value::if_else(condition, left, right)?)))
+        .collect()
+}
+
+/// Like [`Value::if_else`], for the variants of two enums. A variant may occur on only one side.
+fn merge_variants(condition: &Term, then: &[Variant], otherwise: &[Variant]) -> Outcome<Vec<Variant>> {
+    let mut variants = Vec::new();
+    for variant in then {
+        variants.push(match find_variant(otherwise, &variant.name) {
+            Some(other) => Variant {
+                name: variant.name.clone(),
+                condition: condition.if_else(&variant.condition, &other.condition),
+                fields: merge_fields(condition, &variant.fields, &other.fields)?,
+            },
+            None => Variant { condition: condition.and(&variant.condition), ..variant.clone() },
+        });
+    }
+
+    for variant in otherwise.iter().filter(|variant| find_variant(then, &variant.name).is_none()) {
+        variants.push(Variant { condition: condition.not().and(&variant.condition), ..variant.clone() });
+    }
+    Ok(variants)
 }
 
 fn zip_fields<'a>(

@@ -1,4 +1,5 @@
-//! Applies a step's effects to the modelled disk, the history and the application.
+//! Applies a step's effects to the modelled cluster. Each one becomes a fact in the *history* of past events. Records
+//! also go to the disk, and outputs are checked for delivery order.
 
 use super::{history, my_flag, node_field};
 use crate::trusted::machine::{Effect, EffectKind, Machine};
@@ -18,6 +19,7 @@ pub(super) fn apply_all(machine: &mut Machine<'_>, effects: &[Effect]) -> Outcom
 }
 
 fn apply(machine: &mut Machine<'_>, effect: &Effect) -> Outcome<()> {
+    // Treat a single value as an iterator with one row.
     let row = match &effect.value {
         Value::Table(Collection::Iterator, items) => items.generic_row()?,
         value => Some(Row { key: Value::unit(), is_present: Term::boolean(true), item: value.clone() }),
@@ -25,23 +27,23 @@ fn apply(machine: &mut Machine<'_>, effect: &Effect) -> Outcome<()> {
     let Some(row) = row else { return Ok(()) };
     check_allowed(machine, effect, &row.item)?;
 
-    let me = machine.get(&node_field("me", "id"))?;
+    let my_id = machine.get(&node_field("me", "id"))?;
     let mut condition = row.is_present.clone();
     let fact = match effect.kind {
         EffectKind::Persist => {
-            let has_disk = machine.program.protocol.actions.contains(&Action::Restart);
-            if has_disk && row.item != effect.value {
-                return unsupported("writing records from an iterator");
-            }
-            if has_disk {
+            if machine.program.protocol.actions.contains(&Action::Restart) {
+                let is_iterator = row.item != effect.value;
+                if is_iterator {
+                    return unsupported("writing records from an iterator");
+                }
                 write_record(machine, &row.item)?;
             }
             history::fact("Written", &[&row.item])
         }
-        EffectKind::Send => history::fact("Sent", &[&me, &row.item]),
+        EffectKind::Send => history::fact("Sent", &[&my_id, &row.item]),
         EffectKind::SendAfterSync => {
             condition = my_flag(machine, "lost")?.not();
-            history::fact("Sent", &[&me, &row.item])
+            history::fact("Sent", &[&my_id, &row.item])
         }
         EffectKind::Emit => {
             track_deliveries(machine, &row)?;
@@ -62,13 +64,14 @@ fn check_allowed(machine: &Machine<'_>, effect: &Effect, value: &Value) -> Outco
     let Value::Enum(owner, variants) = value else {
         return unsupported(format!("`{}` as an effect", value.type_name()));
     };
-    let Some(allowed) = machine.program.protocol.allowed_effects.filter(|_| !is_proof_file(effect.line.file)) else {
+    let Some(allowed_effects) = machine.program.protocol.allowed_effects.filter(|_| !is_proof_file(effect.line.file))
+    else {
         return Ok(());
     };
 
     for variant in variants.iter() {
         let name = format!("{owner}::{}", variant.name);
-        if !allowed.split_whitespace().any(|allowed_name| allowed_name == name) {
+        if !allowed_effects.split_whitespace().any(|allowed_name| allowed_name == name) {
             return unsupported(format!("`{name}` as an effect of this role"));
         }
     }
@@ -114,11 +117,13 @@ fn track_deliveries(machine: &mut Machine<'_>, outputs: &Row) -> Outcome<()> {
         let slot = slot.to_term(Sort::Slot)?;
         let was_delivered = my_flag(machine, "has_delivered")?;
         let is_delivered_now = any_delivery(slot.equals(&Term::arbitrary_slot()));
+        let is_delivered = was_delivered.or(&is_delivered_now);
+        let delivers_later_slot = any_delivery(Term::arbitrary_slot().less_than(&slot));
+
         let is_duplicate = was_delivered.and(&is_delivered_now);
-        let is_skipped =
-            any_delivery(Term::arbitrary_slot().less_than(&slot)).and(&was_delivered.or(&is_delivered_now).not());
+        let is_skipped = delivers_later_slot.and(&is_delivered.not());
         is_in_order = is_in_order.and(&is_duplicate.or(&is_skipped).not());
-        machine.set(&node_field("me", "has_delivered"), was_delivered.or(&is_delivered_now).into())?;
+        machine.set(&node_field("me", "has_delivered"), is_delivered.into())?;
     }
 
     machine.set(&node_field("me", "is_in_order"), is_in_order.into())

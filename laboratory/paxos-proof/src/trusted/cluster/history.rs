@@ -23,10 +23,8 @@ pub(super) fn symbolic(program: &Program, prefix: &str) -> Outcome<Value> {
     for function in history_functions(program) {
         let key = Value::tuple(program.parameter_variables(&function.code)?);
         let is_present = Term::symbol(&format!("{prefix}history.{}", function.name), Sort::Bool, &key.leaves()?);
-        tables.push((
-            &*function.name,
-            Value::Table(Collection::Set, Table::from_row(Row { key, is_present, item: Value::unit() })),
-        ));
+        let table = Table::from_row(Row { key, is_present, item: Value::unit() });
+        tables.push((&*function.name, Value::Table(Collection::Set, table)));
     }
     Ok(Value::with_fields("History", tables))
 }
@@ -62,9 +60,8 @@ pub(super) fn assume_happened(machine: &mut Machine<'_>, fact: &Value) -> Outcom
         // Whatever holds for all values also holds for a particular one. If the function equates a variable with a
         // value, substitute that value so that z3 doesn't have to search for it.
         for equation in matches_fact.conjuncts().iter().filter(|conjunct| *conjunct.operator() == Operator::Equal) {
-            for (variable, value) in
-                [(0, 1), (1, 0)].map(|(left, right)| (&equation.operands()[left], &equation.operands()[right]))
-            {
+            let (left, right) = (&equation.operands()[0], &equation.operands()[1]);
+            for (variable, value) in [(left, right), (right, left)] {
                 if !value.has_variables() && variables.contains(variable) {
                     assumption = assumption.substitute(std::slice::from_ref(variable), std::slice::from_ref(value));
                     variables.retain(|other| other != variable);
@@ -91,8 +88,8 @@ fn look_up(machine: &mut Machine<'_>, function: &Statement, fact: &Value) -> Out
     let variables = machine.program.parameter_variables(&function.code)?;
     let key = Value::tuple(variables.clone());
 
-    // Evaluate the predicate without the world. If it could read the history, its result for an old fact could change
-    // later.
+    // Evaluate the predicate without the cluster's state. If it could read the history, its result for an old fact
+    // could change later.
     let matches_fact = machine.build_formula(Value::unit(), |machine| {
         let predicate = machine.call_code(&function.code, Scope::new(), variables)?;
         machine.call_value(&predicate, vec![fact.clone()], &function.code.body.line)

@@ -1,8 +1,8 @@
 //! Summarises loops and calls to methods with a contract, so that a path doesn't have to execute them in full.
 //!
 //! Both use a small induction of their own. The invariants hold before the skipped code, and other paths show that this
-//! code preserves them. The current path can therefore continue in any world that satisfies the invariants and differs
-//! from the present one only in the parts that the code can modify.
+//! code preserves them. The current path can therefore continue in any *world* (cluster state) that satisfies the
+//! invariants and differs from the present one only in the code's *write set*, the parts that it can modify.
 
 use super::{Cluster, CutPoint};
 use crate::trusted::machine::{Environment as _, Iteration, Machine, WORLD};
@@ -32,6 +32,7 @@ impl Cluster<'_> {
         self.havoc(machine, line, Some(&line.function))?;
 
         let world_before = machine.get(&WORLD)?;
+        // Cell 0 is the world, and the other cells are local variables.
         let locals_before = machine.cells[1..].to_vec();
         if !iteration(machine)? {
             return Ok(());
@@ -56,9 +57,8 @@ impl Cluster<'_> {
         let (Some(name), [Value::Reference(receiver), arguments @ ..]) = (&contract.function, arguments) else {
             return unsupported("a contract for a method without `&mut self`");
         };
-        if receiver.cell != WORLD.cell
-            || !receiver.projections.iter().all(|projection| matches!(projection, Projection::Field(_)))
-        {
+        let has_only_fields = receiver.projections.iter().all(|projection| matches!(projection, Projection::Field(_)));
+        if receiver.cell != WORLD.cell || !has_only_fields {
             return unsupported("a contract for a method whose receiver is not a field of the node");
         }
 
@@ -67,22 +67,27 @@ impl Cluster<'_> {
             self.contract_methods.borrow_mut().push(method);
         }
 
-        let Some(function) = self.program.function(name) else { return unsupported(format!("`{name}`")) };
-        for (argument, ty) in arguments.iter().zip(parameter_types(&*function.code.clone()?)) {
-            match ty {
-                Some(ty) => {
-                    machine.copy_data(argument)?.check_type(&self.program.symbolic_value(ty, "any", &[])?)?;
-                }
-                None if is_effects(machine, argument) => {}
-                None => return unsupported("this argument where `Effects` is expected"),
-            }
-        }
+        self.check_argument_types(machine, name, arguments)?;
 
         self.require_invariants(machine, None)?;
         let line = &contract.code.body.line;
         let precondition = machine.evaluate_statement(contract, &without_effects(machine, arguments))?;
         self.require(machine, line, Some(contract), precondition)?;
         self.havoc(machine, line, None)
+    }
+
+    fn check_argument_types(&self, machine: &Machine<'_>, name: &str, arguments: &[Value]) -> Outcome<()> {
+        let Some(function) = self.program.function(name) else { return unsupported(format!("`{name}`")) };
+        let code = function.code.clone()?;
+
+        for (argument, ty) in arguments.iter().zip(parameter_types(&code)) {
+            match ty {
+                Some(ty) => machine.copy_data(argument)?.check_type(&self.program.symbolic_value(ty, "any", &[])?)?,
+                None if is_effects(machine, argument) => {}
+                None => return unsupported("this argument where `Effects` is expected"),
+            }
+        }
+        Ok(())
     }
 
     /// Runs a method in an arbitrary world, with any arguments that its contract allows.
@@ -100,6 +105,7 @@ impl Cluster<'_> {
             };
             arguments.push(argument);
         }
+
         let precondition = machine.evaluate_statement(contract, &without_effects(machine, &arguments[1..]))?;
         machine.assume(&precondition)?;
 

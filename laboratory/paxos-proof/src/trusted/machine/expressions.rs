@@ -1,4 +1,4 @@
-//! Evaluates each kind of expression, following Rust's order of evaluation.
+//! The interpreter's evaluation of expressions and blocks on symbolic values, following Rust's order of evaluation.
 
 use std::rc::Rc;
 
@@ -56,13 +56,7 @@ impl Machine<'_> {
             ExprKind::Compare(left, comparison, right) => {
                 self.compare(left, *comparison, right, scope).map(Value::Term)
             }
-            ExprKind::Call(item, arguments) => {
-                let function = match find_variable(item, scope) {
-                    Some(place) => self.get(&self.follow_references(place)?)?,
-                    None => Value::Function(self.program.resolve(item, line)),
-                };
-                self.run_all(arguments, scope).and_then(|arguments| self.call_value(&function, arguments, line))
-            }
+            ExprKind::Call(item, arguments) => self.run_call(item, arguments, scope, line),
             ExprKind::MethodCall(receiver, name, arguments) => self.run_method_call(receiver, name, arguments, scope),
             ExprKind::Closure(code) => {
                 self.capture(code, scope);
@@ -77,10 +71,8 @@ impl Machine<'_> {
             ExprKind::CompoundAssign(target, operator, value) => {
                 let value = self.run(value, scope)?;
                 let place = self.place_of(target, scope)?;
-                let new_value = self.call_library(
-                    operator,
-                    &Call { receiver: None, arguments: vec![self.get(&place)?, value], line },
-                )?;
+                let arguments = vec![self.get(&place)?, value];
+                let new_value = self.call_library(operator, &Call { receiver: None, arguments, line })?;
                 self.set(&place, new_value).map(|()| Value::unit())
             }
             ExprKind::Underscore => unsupported("`_` as a value"),
@@ -100,6 +92,15 @@ impl Machine<'_> {
             ExprKind::Assert(condition) => self.run_assertion(condition, scope, line).map(|()| Value::unit()),
             ExprKind::Panic => self.panic(line),
         }
+    }
+
+    fn run_call(&mut self, item: &Item, arguments: &[Expr], scope: &Scope, line: &Line) -> Outcome<Value> {
+        let function = match find_variable(item, scope) {
+            Some(place) => self.get(&self.follow_references(place)?)?,
+            None => Value::Function(self.program.resolve(item, line)),
+        };
+        let arguments = self.run_all(arguments, scope)?;
+        self.call_value(&function, arguments, line)
     }
 
     /// Requires an assertion to hold. The condition must be pure, because release builds omit `debug_assert!`. The path
@@ -131,8 +132,8 @@ impl Machine<'_> {
             let Value::Struct(_, base_fields) = self.run(base, scope)? else {
                 return unsupported("this value after `..`");
             };
-            given_fields
-                .extend(base_fields.iter().filter(|(other, _)| fields.iter().all(|(name, _)| name != other)).cloned());
+            let is_omitted = |base_name: &Name| fields.iter().all(|(name, _)| name != base_name);
+            given_fields.extend(base_fields.iter().filter(|(name, _)| is_omitted(name)).cloned());
         }
 
         self.construct(item, &given_fields.into())
@@ -156,17 +157,15 @@ impl Machine<'_> {
             return self.construct(item, &[].into());
         }
 
+        let is_constructor = self.program.field_types(item).is_some();
+        let is_library_function = (0..2).any(|arity| self.library.contains_key(&*library::signature(&name, arity)));
         match self.program.function(&name) {
             Some(function) if function.kind == FunctionKind::Constant => self.call_item(item, Vec::new(), line),
             None if self.library.contains_key(name.as_str()) => {
                 self.call_library(&name, &Call { receiver: None, arguments: Vec::new(), line })
             }
             Some(_) => Ok(Value::Function(item.clone())),
-            None if self.program.field_types(item).is_some()
-                || (0..2).any(|arity| self.library.contains_key(&*library::signature(&name, arity))) =>
-            {
-                Ok(Value::Function(item.clone()))
-            }
+            None if is_constructor || is_library_function => Ok(Value::Function(item.clone())),
             None => unsupported(format!("`{name}`")),
         }
     }
@@ -184,10 +183,8 @@ impl Machine<'_> {
                     Value::Struct(..) => return Ok(base.join(Projection::Field(name.clone()))),
                     value => {
                         let signature = format!("{}.{name}", value.type_name());
-                        self.call_library(
-                            &signature,
-                            &Call { receiver: None, arguments: vec![value], line: &expr.line },
-                        )?
+                        let call = Call { receiver: None, arguments: vec![value], line: &expr.line };
+                        self.call_library(&signature, &call)?
                     }
                 }
             }
@@ -201,7 +198,9 @@ impl Machine<'_> {
             },
             _ => self.run(expr, scope)?,
         };
-        Ok(self.new_cell(value, false))
+
+        let is_mutable = false;
+        Ok(self.new_cell(value, is_mutable))
     }
 
     fn assign(&mut self, target: &Expr, value: Value, scope: &Scope) -> Outcome<()> {
@@ -234,11 +233,12 @@ impl Machine<'_> {
 
     fn run_method_call(&mut self, receiver: &Expr, name: &Name, arguments: &[Expr], scope: &Scope) -> Outcome<Value> {
         let receiver_place = self.place_of(receiver, scope)?;
-        let place = self.follow_references(receiver_place.clone())?;
-        let value = self.get(&place)?;
+        let target_place = self.follow_references(receiver_place.clone())?;
+        let value = self.get(&target_place)?;
         let mut arguments = self.run_all(arguments, scope)?;
+
         // Rust would pass the old value to a `self` method, but the new value to a `&mut self` method.
-        if self.get(&place)? != value {
+        if self.get(&target_place)? != value {
             return unsupported("an argument that changes the receiver");
         }
 
@@ -246,13 +246,14 @@ impl Machine<'_> {
         let method = format!("{type_name}::{name}");
         if let Some(function) = self.program.function(&method) {
             self.program.record_call(function, &receiver.line);
+
             // The disk model calls `replay` during the step that writes a record. The real node doesn't, so leave that
             // call out of counterexamples.
             if function.is_entry_point && is_proof_file(receiver.line.file) && &*receiver.line.function != "replay" {
                 let arguments = arguments.iter().filter_map(|argument| self.copy_data(argument).ok()).collect();
                 self.role_call = Some(RoleCall { method, arguments });
             }
-            return self.call_method(&place, name, arguments);
+            return self.call_method(&target_place, name, arguments);
         }
 
         if &**name == "clone" && arguments.is_empty() {
@@ -262,13 +263,13 @@ impl Machine<'_> {
         // The library doesn't track how far an iterator has advanced, so the same iterator must not be used twice.
         // rustc allows that only through a reference or a `mut` variable. Calling `into_iter` on a reference is
         // rejected too, because it would yield references.
-        let is_iterator = type_name == "Iterator" || type_name == "Vec" && &**name != "extend";
-        let is_iterated = is_iterator || &**name == "into_iter" || type_name == "Range" && &**name != "is_empty";
-        if is_iterated && receiver_place != place {
+        let is_iterator = type_name == "Iterator" || (type_name == "Vec" && &**name != "extend");
+        let is_iterated = is_iterator || &**name == "into_iter" || (type_name == "Range" && &**name != "is_empty");
+        if is_iterated && receiver_place != target_place {
             return unsupported("an iterator behind a reference");
         }
-        if is_iterator && self.is_mutable(&place) {
-            self.write(&place, Value::Handle("UsedIterator", [].into()))?;
+        if is_iterator && self.is_mutable(&target_place) {
+            self.write(&target_place, Value::Handle("UsedIterator", [].into()))?;
         }
 
         let signature = library::signature(&format!("{type_name}.{name}"), arguments.len());
@@ -276,7 +277,7 @@ impl Machine<'_> {
         if &**name == "for_each" {
             return self.run_for_each(&arguments, scope, &receiver.line);
         }
-        self.call_library(&signature, &Call { receiver: Some(place), arguments, line: &receiver.line })
+        self.call_library(&signature, &Call { receiver: Some(target_place), arguments, line: &receiver.line })
     }
 
     fn run_block(&mut self, statements: &[Stmt], mut scope: Scope) -> Outcome<Value> {

@@ -78,22 +78,12 @@ impl Call<'_> {
         let Value::Table(kind, _) = self.arguments[0] else { return unsupported("this map") };
         let mut value = Value::Table(kind, table);
 
-        // A table that is built from an earlier one contains several copies of its terms. Abbreviating each large term
-        // with a symbol stops the formulas from growing in this way.
         if machine.program.abbreviates_large_terms {
-            value = value.map_terms(&mut |term| {
-                if term.subterms().len() < LARGE_TERM_THRESHOLD {
-                    return term.clone();
-                }
-
-                let variables = term.free_variables();
-                let abbreviation = Term::symbol(&machine.path.fresh_name(), term.sort(), &variables);
-                machine.path.assume(&abbreviation.equals(term).for_all(&variables));
-                abbreviation
-            })?;
+            value = value.map_terms(&mut |term| abbreviate_if_large(machine, term))?;
         }
 
-        machine.set(self.receiver_place()?, value).map(|()| Value::unit())
+        machine.set(self.receiver_place()?, value)?;
+        Ok(Value::unit())
     }
 
     fn receiver_place(&self) -> Outcome<&Place> {
@@ -106,7 +96,20 @@ impl Call<'_> {
     }
 }
 
-/// Returns the values inside a handle, which must have the expected name.
+/// Replaces a large term with a fresh symbol that is assumed to equal it. A table that is built from an earlier one
+/// contains several copies of its terms, so the formulas would otherwise keep growing.
+fn abbreviate_if_large(machine: &mut Machine<'_>, term: &Term) -> Term {
+    if term.subterms().len() < LARGE_TERM_THRESHOLD {
+        return term.clone();
+    }
+
+    let variables = term.free_variables();
+    let abbreviation = Term::symbol(&machine.path.fresh_name(), term.sort(), &variables);
+    machine.path.assume(&abbreviation.equals(term).for_all(&variables));
+    abbreviation
+}
+
+/// Returns the values inside a *handle* (a library object that isn't plain data), which must have the expected name.
 fn handle_contents<'a>(value: &'a Value, expected_name: &str) -> Outcome<&'a [Value]> {
     match value {
         Value::Handle(name, contents) if *name == expected_name => Ok(contents),

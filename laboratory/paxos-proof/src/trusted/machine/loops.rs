@@ -20,7 +20,6 @@ use crate::trusted::syntax::{Expr, Item, Parameter, Pattern};
 use crate::trusted::term::{Sort, Term};
 use crate::trusted::value::{Collection, Place, Projection, Row, Scope, Table, Value};
 
-/// Runs the body of a loop for one item.
 type LoopBody<'a, T> = &'a dyn Fn(&mut Machine<'_>, T) -> Outcome<Value>;
 
 /// A place that an iteration can modify, and a symbolic value that stands for anything that it might hold.
@@ -120,57 +119,59 @@ impl<'a> Machine<'a> {
         self.run_over_rows(&current_table(self)?.within(range)?, scope, line, &|machine, row| visit(machine, row.key))
     }
 
-    /// Runs a loop over a table's rows. Unless the invariant uses `done`, each iteration takes an arbitrary item and
-    /// the loop can exit after any iteration. The real execution is one of these possibilities.
+    /// Runs a loop over a table's rows. Unless the invariant uses `done_keys`, each iteration takes an arbitrary item
+    /// and the loop can exit after any iteration. The real execution is one of these possibilities.
     fn run_over_rows(&mut self, items: &Table, scope: &Scope, line: &Line, body: LoopBody<'_, Row>) -> Outcome<Value> {
         let keys_where = |predicate: &dyn Fn(&Value) -> Outcome<Term>| {
             let rows = items.filter(|row| predicate(&row.key))?;
             Ok(Value::Table(Collection::Map, rows.map(|_| Ok(Value::unit()))?))
         };
-        let done = self.new_cell(keys_where(&|_| Ok(Term::boolean(false)))?, true);
-        let scope = &[scope.as_slice(), &[("done".into(), done.cell)]].concat();
+        let done_keys = self.new_cell(keys_where(&|_| Ok(Term::boolean(false)))?, true);
+        let scope = &[scope.as_slice(), &[("done".into(), done_keys.cell)]].concat();
 
         let invariant = self.find_invariant(scope, line)?;
         let needs_done = invariant
             .is_some_and(|invariant| invariant.code.parameters.iter().any(|parameter| parameter.name() == "done"));
         let Some(generic_row) = items.generic_row()?.filter(|_| needs_done) else {
             let iteration = |machine: &mut Machine<'_>| {
-                Ok(machine.fork()? && pick_row(machine, items).and_then(|row| loop_continues(body(machine, row)))?)
+                if !machine.fork()? {
+                    return Ok(false);
+                }
+                let row = pick_row(machine, items)?;
+                loop_continues(body(machine, row))
             };
             return self.run_by_induction(invariant, Vec::new(), scope, line, &iteration);
         };
 
         // For slots, `done` contains the keys below an arbitrary bound. Otherwise, it is an arbitrary set of keys.
         let is_ordered = generic_row.key.to_term(Sort::Slot).is_ok();
-        let name = self.path.fresh_name();
+        let done_symbol = self.path.fresh_name();
         let is_done = |key: &Value| {
             if is_ordered {
-                key.less_than(&Term::symbol(&name, Sort::Slot, &[]).into())
+                key.less_than(&Term::symbol(&done_symbol, Sort::Slot, &[]).into())
             } else {
-                Ok(Term::symbol(&name, Sort::Bool, &key.leaves()?))
+                Ok(Term::symbol(&done_symbol, Sort::Bool, &key.leaves()?))
             }
         };
-        let remaining = items.filter(|row| Ok(is_done(&row.key)?.not()))?;
+        let remaining_items = items.filter(|row| Ok(is_done(&row.key)?.not()))?;
 
         let iteration = |machine: &mut Machine<'_>| {
             if !machine.fork()? {
-                return machine.assume(&remaining.has_rows()?.not()).map(|()| false);
+                machine.assume(&remaining_items.has_rows()?.not())?;
+                return Ok(false);
             }
-            let row = pick_row(machine, &remaining)?;
+
+            let row = pick_row(machine, &remaining_items)?;
             if is_ordered {
-                machine.assume(&remaining.below(&row.key)?.has_rows()?.not())?;
+                machine.assume(&remaining_items.below(&row.key)?.has_rows()?.not())?;
             }
-            machine.set(&done, keys_where(&|key| Ok(is_done(key)?.or(&key.equals(&row.key)?)))?)?;
+
+            machine.set(&done_keys, keys_where(&|key| Ok(is_done(key)?.or(&key.equals(&row.key)?)))?)?;
             loop_continues(body(machine, row))
         };
 
-        self.run_by_induction(
-            invariant,
-            vec![LoopVariable { place: done.clone(), symbolic: keys_where(&is_done)? }],
-            scope,
-            line,
-            &iteration,
-        )
+        let done_variable = LoopVariable { place: done_keys.clone(), symbolic: keys_where(&is_done)? };
+        self.run_by_induction(invariant, vec![done_variable], scope, line, &iteration)
     }
 
     /// Runs a loop by induction. The invariant must hold before the first iteration, and an iteration from any state
@@ -215,6 +216,7 @@ impl<'a> Machine<'a> {
             }
             Ok(())
         };
+
         let checked_iteration = |machine: &mut Machine<'_>| {
             let formula = machine.evaluate_statement(invariant, &arguments)?;
             machine.assume(&formula)?;
@@ -230,15 +232,21 @@ impl<'a> Machine<'a> {
             return self.environment.run_loop(self, line, &checked_iteration).map(|()| Value::unit());
         }
 
+        self.run_quiet_iteration(&checked_iteration, &loop_variables)
+    }
+
+    /// Runs one iteration of a quiet loop. Unless the loop exits, this checks what it modified and ends the path.
+    fn run_quiet_iteration(&mut self, iteration: Iteration<'_>, loop_variables: &[LoopVariable]) -> Outcome<Value> {
         let cell_count = self.cells.len();
         let write_count = self.writes.len();
         let effect_count = self.effects.len();
-        if !checked_iteration(self)? {
+        if !iteration(self)? {
             return Ok(Value::unit());
         }
 
         let is_allowed = |place: &Place| {
-            place.cell >= cell_count || loop_variables.iter().any(|variable| place.is_within(&variable.place))
+            let is_declared_in_loop = place.cell >= cell_count;
+            is_declared_in_loop || loop_variables.iter().any(|variable| place.is_within(&variable.place))
         };
         if self.effects.len() != effect_count || !self.writes[write_count..].iter().all(is_allowed) {
             return unsupported(
@@ -254,12 +262,8 @@ impl<'a> Machine<'a> {
         let loop_invariants = self.program.statements.iter().filter(|statement| statement.is_loop_invariant());
         let mut result = Ok(None);
         for statement in loop_invariants.filter(|statement| statement.function.as_ref() == Some(&line.function)) {
-            match statement
-                .code
-                .parameters
-                .iter()
-                .try_for_each(|parameter| self.resolve_parameter(parameter, scope).map(|_| ()))
-            {
+            let parameters = &statement.code.parameters;
+            match parameters.iter().try_for_each(|parameter| self.resolve_parameter(parameter, scope).map(|_| ())) {
                 Ok(()) => result = Ok(Some(statement)),
                 Err(stop) if matches!(result, Ok(None)) => result = Err(stop.at_line(&statement.code.body.line)),
                 Err(_) => {}

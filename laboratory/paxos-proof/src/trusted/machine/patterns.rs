@@ -44,11 +44,14 @@ impl Machine<'_> {
             let mut bindings = Scope::new();
             let matches = self.bind(alternative, value.clone(), &mut bindings)?;
             for (name, cell) in bindings {
-                let mut merged = self.get(&Place { cell, projections: Vec::new() })?;
-                if let Some(&(_, cell)) = scope.iter().rfind(|(earlier, _)| *earlier == name) {
-                    merged = Value::if_else(&condition, &self.get(&Place { cell, projections: Vec::new() })?, &merged)?;
+                let cell_value = |cell| self.get(&Place { cell, projections: Vec::new() });
+                let mut merged_value = cell_value(cell)?;
+                if let Some(&(_, earlier_cell)) = scope.iter().rfind(|(earlier_name, _)| *earlier_name == name) {
+                    merged_value = Value::if_else(&condition, &cell_value(earlier_cell)?, &merged_value)?;
                 }
-                scope.push((name, self.new_cell(merged, false).cell));
+
+                let is_mutable = false;
+                scope.push((name, self.new_cell(merged_value, is_mutable).cell));
             }
             condition = condition.or(&matches);
         }
@@ -73,13 +76,7 @@ impl Machine<'_> {
         let value = self.dereference(value)?;
 
         if let Some(item) = item {
-            let Some(field_types) = self.program.field_types(item) else {
-                return missing(format!("`{}`", item.full_name()));
-            };
-            if let Some((name, _)) = fields.iter().find(|(name, _)| field_types.iter().all(|(field, _)| field != name))
-            {
-                return missing(format!("the field `{name}` of `{}`", item.full_name()));
-            }
+            self.check_fields_exist(item, fields)?;
         }
 
         let (mut condition, variant) = match (&value, item) {
@@ -108,6 +105,19 @@ impl Machine<'_> {
         Ok(condition)
     }
 
+    fn check_fields_exist(&self, item: &Item, fields: &[(Name, Pattern)]) -> Outcome<()> {
+        let Some(field_types) = self.program.field_types(item) else {
+            return missing(format!("`{}`", item.full_name()));
+        };
+
+        for (name, _) in fields {
+            if field_types.iter().all(|(field, _)| field != name) {
+                return missing(format!("the field `{name}` of `{}`", item.full_name()));
+            }
+        }
+        Ok(())
+    }
+
     /// Returns the conjunction of `condition` and the guard. Each part of the guard runs only if `condition` and the
     /// earlier parts hold.
     fn run_guard(&mut self, mut condition: Term, guard: &[LetCondition], scope: &mut Scope) -> Outcome<Term> {
@@ -133,6 +143,7 @@ impl Machine<'_> {
 
             let mut scope = scope.clone();
             let mut condition = self.bind(&arm.pattern, value.clone(), &mut scope)?;
+            // Rust may run the guard once for each way to match, so it must then be pure.
             if arm.pattern.is_ambiguous() || arm.guard.iter().any(|part| part.pattern.is_ambiguous()) {
                 condition = self.run_pure(|machine| machine.run_guard(condition, &arm.guard, &mut scope))?;
             } else {

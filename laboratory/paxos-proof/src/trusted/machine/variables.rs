@@ -37,10 +37,11 @@ impl Machine<'_> {
     /// iteration that created it.
     pub(crate) fn set(&mut self, place: &Place, value: Value) -> Outcome<()> {
         self.reject_if_pure()?;
-        self.write(place, if place.cell == WORLD.cell { value } else { value.to_owned_data()? })
+        let value = if place.cell == WORLD.cell { value } else { value.to_owned_data()? };
+        self.write(place, value)
     }
 
-    /// Executes an `=` assignment.
+    /// Executes an `=` assignment, which must not modify a variable that a closure has captured.
     pub(super) fn assign_to_place(&mut self, place: &Place, value: Value) -> Outcome<()> {
         self.set(place, value)?;
         if self.captured_cells.contains(&place.cell) {
@@ -86,8 +87,11 @@ impl Machine<'_> {
     }
 
     pub(super) fn capture(&mut self, closure: &Code, scope: &Scope) {
-        self.captured_cells
-            .extend(scope.iter().filter(|(name, _)| closure.mentioned_names.contains(name)).map(|(_, cell)| *cell));
+        for (name, cell) in scope {
+            if closure.mentioned_names.contains(name) {
+                self.captured_cells.insert(*cell);
+            }
+        }
     }
 
     pub(super) fn new_cell(&mut self, value: Value, is_mutable: bool) -> Place {
@@ -122,10 +126,8 @@ impl Machine<'_> {
             }
             Value::Enum(name, variants) => {
                 let copy_variant = |variant: &Variant| {
-                    Ok(Variant {
-                        fields: map_fields(&variant.fields, |field| self.copy_data(field))?,
-                        ..variant.clone()
-                    })
+                    let fields = map_fields(&variant.fields, |field| self.copy_data(field))?;
+                    Ok(Variant { fields, ..variant.clone() })
                 };
                 Ok(Value::Enum(name.clone(), variants.iter().map(copy_variant).collect::<Outcome<_>>()?))
             }

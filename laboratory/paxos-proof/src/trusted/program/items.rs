@@ -40,12 +40,14 @@ impl Program {
             defined_types.extend(defined_type(item));
         }
 
-        match file.types.iter().find(|name| defined_types.iter().filter(|defined| defined == name).count() != 1) {
-            Some(name) => {
-                missing(format!("a unique type `{name}` in this file")).map_err(|stop| stop.at_line(&line_at(1)))
+        for name in file.types {
+            let definition_count = defined_types.iter().filter(|defined_name| *defined_name == name).count();
+            if definition_count != 1 {
+                return missing(format!("a unique type `{name}` in this file"))
+                    .map_err(|stop| stop.at_line(&line_at(1)));
             }
-            None => Ok(()),
         }
+        Ok(())
     }
 
     fn add_item(&mut self, file: &File, reader: &Reader, item: &syn::Item) -> Outcome<()> {
@@ -62,8 +64,10 @@ impl Program {
             }
             syn::Item::Fn(function) if file.content == Content::Statements => self.add_statement(reader, function),
             syn::Item::Fn(function) => {
-                check_function_name(&function.sig.ident, false)?;
-                self.add_function(file, reader, &function.sig, &function.block, false)
+                let owner_may_be_process = false;
+                check_function_name(&function.sig.ident, owner_may_be_process)?;
+                let is_public = false;
+                self.add_function(file, reader, &function.sig, &function.block, is_public)
             }
             syn::Item::Const(constant)
                 if file.content == Content::Code && is_valid_constant_name(&compact_text(&constant.ident)) =>
@@ -79,49 +83,31 @@ impl Program {
     }
 
     fn add_type(&mut self, file: &File, reader: &Reader, name: &str, item: &syn::Item) -> Outcome<()> {
-        let read_fields = |fields: &syn::Fields| -> Outcome<FieldTypes> {
-            let mut field_types = FieldTypes::new();
-            for (name, field) in fields.members().zip(fields) {
-                // No other module can access a private field.
-                if file.is_opaque && matches!(field.vis, syn::Visibility::Inherited) {
-                    continue;
-                }
-
-                let parsed_type =
-                    if file.is_opaque { read_data_type(reader, &field.ty) } else { reader.read_type(&field.ty) };
-                // Other protocols can add variants with any field types to a shared enum, and a client could send
-                // different quorums. Such fields are treated as opaque data.
-                let is_shared_enum = file.content == Content::Types && matches!(item, syn::Item::Enum(_));
-                let has_quorums = ["Quorums", "Joint", "Snapshots"]
-                    .iter()
-                    .any(|type_name| compact_text(&field.ty).contains(type_name));
-                let ty =
-                    if is_shared_enum && (has_quorums || parsed_type.is_err()) { Type::Unknown } else { parsed_type? };
-                field_types.push((compact_text(&name).into(), ty));
-            }
-            Ok(field_types)
-        };
-
         let (attributes, generics) = match item {
             syn::Item::Struct(item) => (Some(&item.attrs), &item.generics),
             syn::Item::Enum(item) => (Some(&item.attrs), &item.generics),
             syn::Item::Type(item) => (None, &item.generics),
             _ => return reader.reject(item),
         };
-        if let Some(attributes) = attributes
-            && (!check_derives(name, attributes)? || file.is_opaque)
-        {
-            self.types_without_derived_eq.insert(name.into());
+        if let Some(attributes) = attributes {
+            let derives_eq = check_derives(name, attributes)?;
+            if !derives_eq || file.is_opaque {
+                self.types_without_derived_eq.insert(name.into());
+            }
         }
         if name != "Event" {
             reader.check_generics(generics)?;
         }
 
-        let definition = match item {
-            _ if self.protocol.sort_of(name).is_some() && self.types_without_derived_eq.contains(name) => {
+        if self.protocol.sort_of(name).is_some() {
+            if self.types_without_derived_eq.contains(name) {
                 return unsupported(format!("`{name}` without `derive(PartialEq)`"));
             }
-            _ if self.protocol.sort_of(name).is_some() => return Ok(()),
+            return Ok(());
+        }
+
+        let read_fields = |fields: &syn::Fields| read_field_types(file, reader, item, fields);
+        let definition = match item {
             syn::Item::Struct(item) => TypeDefinition::Struct(read_fields(&item.fields)?),
             syn::Item::Enum(item) if !file.is_opaque => {
                 let read_variant =
@@ -133,6 +119,7 @@ impl Program {
         };
         self.types.insert(name.into(), definition);
 
+        // An opaque type's `default` returns an arbitrary value.
         if file.is_opaque {
             let body = reader.expr_at(ExprKind::Any(Type::named(name)), item);
             let code = Code { parameters: Vec::new(), body, mentioned_names: Vec::new() };
@@ -157,15 +144,7 @@ impl Program {
         };
 
         if !is_process {
-            for item in &block.items {
-                if let syn::ImplItem::Fn(function) = item {
-                    let name = &function.sig.ident;
-                    // Every `Process` must define `checkpoint`, so another function of that name is rejected as a
-                    // duplicate.
-                    let owner_may_be_process = file.content == Content::Code && name != "checkpoint";
-                    check_function_name(name, owner_may_be_process).map_err(|stop| stop.at_line(&reader.line(name)))?;
-                }
-            }
+            check_method_names(file, reader, block)?;
         }
 
         if self.protocol.sort_of(&owner).is_some() {
@@ -179,9 +158,7 @@ impl Program {
                 syn::ImplItem::Fn(function) => {
                     let name = &function.sig.ident;
                     // Overriding any other `Process` method, such as `step_all`, would let a driver run unproved code.
-                    if is_process
-                        && !["step", "replay", "checkpoint", "past", "past_in"].iter().any(|allowed| name == allowed)
-                    {
+                    if is_process && !ALLOWED_PROCESS_METHODS.iter().any(|allowed| name == allowed) {
                         return reader.reject(item);
                     }
                     let is_public = block.trait_.is_some() || matches!(function.vis, syn::Visibility::Public(_));
@@ -214,6 +191,7 @@ impl Program {
             Some(_) => FunctionKind::Method,
             None => FunctionKind::Plain,
         };
+
         let code =
             if file.is_opaque { opaque_code(&reader, signature, kind) } else { reader.read_function(signature, block) };
         let mut function = Function::new(kind, code.map(Rc::new));
@@ -223,12 +201,12 @@ impl Program {
         let is_role = file.content == Content::Code && !is_proof_file(file.path);
         let is_called_by_driver =
             reader.owner.as_deref() == Some("Replica") && ["step", "replay"].contains(&&*reader.function);
+
         // Constructors count only if the node is in `claims/`. Such a node stands for any node, and other nodes might
         // construct their roles differently.
-        let is_constructor = self.protocol.node_file().is_some_and(is_proof_file)
-            && flatten_tokens(signature.output.to_token_stream())
-                .iter()
-                .any(|token| ROLE_TYPES.contains(&token.as_str()));
+        let output_tokens = flatten_tokens(signature.output.to_token_stream());
+        let returns_role = output_tokens.iter().any(|token| ROLE_TYPES.contains(&token.as_str()));
+        let is_constructor = self.protocol.node_file().is_some_and(is_proof_file) && returns_role;
         let is_mutating = compact_text(&signature.inputs).contains("mut");
         function.is_entry_point = is_role && is_public && !is_called_by_driver && (is_mutating || is_constructor);
 
@@ -260,6 +238,39 @@ impl Program {
     }
 }
 
+fn read_field_types(file: &File, reader: &Reader, item: &syn::Item, fields: &syn::Fields) -> Outcome<FieldTypes> {
+    let is_shared_enum = file.content == Content::Types && matches!(item, syn::Item::Enum(_));
+
+    let mut field_types = FieldTypes::new();
+    for (name, field) in fields.members().zip(fields) {
+        // No other module can access a private field.
+        if file.is_opaque && matches!(field.vis, syn::Visibility::Inherited) {
+            continue;
+        }
+        let parsed_type = if file.is_opaque { read_data_type(reader, &field.ty) } else { reader.read_type(&field.ty) };
+
+        // Other protocols can add variants with any field types to a shared enum, and a client could send different
+        // quorums. Such fields are treated as opaque data.
+        let type_text = compact_text(&field.ty);
+        let has_quorums = ["Quorums", "Joint", "Snapshots"].iter().any(|type_name| type_text.contains(type_name));
+        let ty = if is_shared_enum && (has_quorums || parsed_type.is_err()) { Type::Unknown } else { parsed_type? };
+        field_types.push((compact_text(&name).into(), ty));
+    }
+    Ok(field_types)
+}
+
+fn check_method_names(file: &File, reader: &Reader, block: &syn::ItemImpl) -> Outcome<()> {
+    for item in &block.items {
+        let syn::ImplItem::Fn(function) = item else { continue };
+        let name = &function.sig.ident;
+
+        // Every `Process` must define `checkpoint`, so another function of that name is rejected as a duplicate.
+        let owner_may_be_process = file.content == Content::Code && name != "checkpoint";
+        check_function_name(name, owner_may_be_process).map_err(|stop| stop.at_line(&reader.line(name)))?;
+    }
+    Ok(())
+}
+
 fn qualified_name(reader: &Reader, name: &syn::Ident) -> String {
     format!("{}::{name}", reader.owner.as_deref().unwrap_or_else(|| module_of(reader.file)))
 }
@@ -280,10 +291,8 @@ fn opaque_code(reader: &Reader, signature: &syn::Signature, function_kind: Funct
         statements.push(Stmt::Expr { value, has_semicolon: true });
     }
     if let syn::ReturnType::Type(_, return_type) = &signature.output {
-        statements.push(Stmt::Expr {
-            value: expr(ExprKind::Any(read_data_type(reader, return_type)?)),
-            has_semicolon: false,
-        });
+        let value = expr(ExprKind::Any(read_data_type(reader, return_type)?));
+        statements.push(Stmt::Expr { value, has_semicolon: false });
     }
 
     Ok(Code { parameters, body: expr(ExprKind::Block(statements)), mentioned_names: Vec::new() })
@@ -338,6 +347,8 @@ fn owner_of(block: &syn::ItemImpl) -> Option<String> {
         _ => None,
     }
 }
+
+const ALLOWED_PROCESS_METHODS: &[&str] = &["step", "replay", "checkpoint", "past", "past_in"];
 
 /// The type names that show that a function returns a role.
 const ROLE_TYPES: &[&str] = &["Self", "Acceptor", "Proposer", "Learner"];

@@ -21,8 +21,8 @@ impl Program {
             if self.functions.contains_key(&name) {
                 return Item { owner: Some(module.into()), name: item.name.clone() };
             }
-            let Some(source) = self.imports.get(&name) else { break };
-            module.clone_from(source);
+            let Some(source_module) = self.imports.get(&name) else { break };
+            module.clone_from(source_module);
         }
 
         // rustc never sees `claims/` or `invariants/`, so a name in compiled code must not resolve to one of their
@@ -44,8 +44,8 @@ impl Program {
             syn::UseTree::Group(group) => {
                 group.items.iter().try_for_each(|subtree| self.add_import(reader, subtree, path))
             }
-            syn::UseTree::Name(name) if let Some(source) = self.resolve_module(reader.file, path) => {
-                self.imports.insert(format!("{}::{}", module_of(reader.file), name.ident), source);
+            syn::UseTree::Name(name) if let Some(source_module) = self.resolve_module(reader.file, path) => {
+                self.imports.insert(format!("{}::{}", module_of(reader.file), name.ident), source_module);
                 Ok(())
             }
             syn::UseTree::Name(name)
@@ -69,7 +69,9 @@ impl Program {
                 submodule if index > 0 => module = format!("{module}/{submodule}"),
                 _ => return None,
             }
-            self.protocol.files.iter().find(|file| module_of(file.path) == module)?;
+            if !self.protocol.files.iter().any(|file| module_of(file.path) == module) {
+                return None;
+            }
         }
 
         if path.is_empty() { None } else { Some(module) }

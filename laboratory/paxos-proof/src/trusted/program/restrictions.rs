@@ -12,13 +12,13 @@ use crate::trusted::value::is_ordered_struct;
 pub(super) fn check_derives(name: &str, attributes: &[syn::Attribute]) -> Outcome<bool> {
     let derive_lists =
         attributes.iter().filter(|attribute| attribute.path().is_ident("derive")).map(attribute_arguments);
-    let derived = derive_lists.collect::<Outcome<Vec<_>>>()?.concat();
-    let is_derived = |trait_name: &str| derived.iter().any(|name| &**name == trait_name);
+    let derived_traits = derive_lists.collect::<Outcome<Vec<_>>>()?.concat();
+    let is_derived = |trait_name: &str| derived_traits.iter().any(|name| &**name == trait_name);
 
-    let required: &[&str] =
+    let required_traits: &[&str] =
         if is_ordered_struct(name) { &["Clone", "PartialEq", "PartialOrd", "Ord"] } else { &["Clone"] };
-    match required.iter().find(|trait_name| !is_derived(trait_name)) {
-        Some(missing) => unsupported(format!("`{name}` without `derive({missing})`")),
+    match required_traits.iter().find(|trait_name| !is_derived(trait_name)) {
+        Some(missing_trait) => unsupported(format!("`{name}` without `derive({missing_trait})`")),
         None => Ok(is_derived("PartialEq")),
     }
 }
@@ -41,8 +41,8 @@ pub(super) fn check_function_name(name: &syn::Ident, owner_may_be_process: bool)
     Ok(())
 }
 
-/// A constant's name must be in upper case, because the interpreter treats a lower-case name in a pattern as a
-/// variable.
+/// Returns whether a constant's name is unreserved and in upper case. The interpreter treats a lower-case name in a
+/// pattern as a variable.
 pub(super) fn is_valid_constant_name(name: &str) -> bool {
     name.starts_with(char::is_uppercase) && !name.contains(char::is_lowercase) && !is_reserved(name)
 }
@@ -59,7 +59,8 @@ fn list_contains(list: &str, name: &str) -> bool {
     list.split_whitespace().any(|word| word == name)
 }
 
-/// Four traits, followed by names that are used only in panic messages and in functions outside the proof.
+/// The names other than known types that may be imported from outside the proof: four traits, and names used only in
+/// panic messages and unproved functions.
 const HARMLESS_IMPORTS: &str = "Process Value Hash Hasher Memory Past Slot OUT_OF_ORDER PART PARTS next_parts";
 
 /// The prelude's functions, the methods of numbers and of the known traits, and the claims' built-in functions.

@@ -1,4 +1,5 @@
-//! Reads the functions in `claims/` and `invariants/`, whose attributes say which kind of statement each one is.
+//! Reads the *statements* (claims, invariants, contracts and so on) in `claims/` and `invariants/`. Each is a function
+//! whose attributes give its kind.
 
 use std::rc::Rc;
 
@@ -16,6 +17,7 @@ impl Program {
                 "a function with the name `{name}`, which could be confused with another item"
             ));
         }
+
         let code = Rc::new(reader.read_function(&function.sig, &function.block)?);
 
         let mut kind = None;
@@ -29,6 +31,7 @@ impl Program {
             if ["not_during", "in_loop", "in_quiet_loop", "before"].contains(&attribute_name.as_str()) {
                 target_function = attribute_arguments(attribute)?.pop();
             }
+
             match (attribute_name.as_str(), code.parameters.len()) {
                 ("doc", _) | ("not_during", 1) => {}
                 ("history", _) => kind = Some(StatementKind::History),
@@ -66,9 +69,10 @@ impl Program {
     }
 
     fn check_references(&self, statement: &Statement) -> Outcome<()> {
-        if let Some(name) = statement.uses.iter().find(|name| self.statements.iter().all(|other| other.name != **name))
-        {
-            return missing(format!("the invariant `{name}`"));
+        for name in &statement.uses {
+            if self.statements.iter().all(|other| other.name != *name) {
+                return missing(format!("the invariant `{name}`"));
+            }
         }
 
         let Some(name) = &statement.function else { return Ok(()) };
@@ -78,18 +82,17 @@ impl Program {
             return missing(format!("the function `{name}`"));
         }
 
-        let starts_loop = |token: &String| ["for", "for_each", "loop", "while"].contains(&token.as_str());
-        if statement.kind != StatementKind::Contract
-            && !functions.iter().any(|(_, function)| function.tokens.iter().any(starts_loop))
-        {
+        let has_token =
+            |text: &str| functions.iter().any(|(_, function)| function.tokens.iter().any(|token| token == text));
+        let has_loop = ["for", "for_each", "loop", "while"].into_iter().any(has_token);
+        if statement.kind != StatementKind::Contract && !has_loop {
             return missing(format!("a loop in `{name}`"));
         }
 
+        // `machine/loops.rs` explains `old__`, `__` and `done`.
         for parameter in statement.code.parameters.iter().filter(|_| statement.is_loop_invariant()) {
             let variable = parameter.name().trim_start_matches("old__").split("__").next().unwrap_or_default();
-            if variable != "done"
-                && !functions.iter().any(|(_, function)| function.tokens.iter().any(|token| token == variable))
-            {
+            if variable != "done" && !has_token(variable) {
                 return missing(format!("the variable `{variable}`"));
             }
         }

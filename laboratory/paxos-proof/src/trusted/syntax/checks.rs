@@ -35,7 +35,7 @@ impl Visit<'_> for SyntaxChecker {
         }
     }
 
-    /// rustc treats `r#vote` and `vote` as the same name, and some non-ASCII letters have two equivalent spellings.
+    /// Rejects names with two spellings: rustc treats `r#vote` as `vote`, and normalises some non-ASCII letters.
     fn visit_ident(&mut self, name: &syn::Ident) {
         let text = name.to_string();
         if !text.is_ascii() || text.starts_with("r#") {
@@ -52,9 +52,8 @@ impl Visit<'_> for SyntaxChecker {
     }
 
     fn visit_macro(&mut self, call: &syn::Macro) {
-        if !ALLOWED_MACROS.split(' ').any(|name| call.path.is_ident(name))
-            || contains_any_token(call.tokens.clone(), &["impl"])
-        {
+        let is_allowed = ALLOWED_MACROS.split(' ').any(|name| call.path.is_ident(name));
+        if !is_allowed || contains_any_token(call.tokens.clone(), &["impl"]) {
             self.rejection = Some((format!("this `{}!`", compact_text(&call.path)), call.span()));
         }
     }

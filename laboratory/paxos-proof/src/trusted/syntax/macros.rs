@@ -64,7 +64,10 @@ impl Reader {
             }
         })?;
 
-        let guard = guard.map_or_else(|| Ok(Vec::new()), |guard| self.read_conditions(&guard))?;
+        let guard = match guard {
+            Some(guard) => self.read_conditions(&guard)?,
+            None => Vec::new(),
+        };
         let matching_arm =
             Arm { pattern: self.read_pattern(&pattern)?, guard, body: self.expr_at(ExprKind::Bool(true), call) };
         let fallback_arm =

@@ -56,6 +56,7 @@ impl Reader {
 
     pub(crate) fn read_expr(&self, expr: &syn::Expr) -> Outcome<Expr> {
         use syn::Expr as E;
+
         let kind = match expr {
             E::Call(_) | E::Struct(_)
                 if let Some(name) = CONSTANT_EXPRESSIONS.iter().find(|name| **name == compact_text(expr)) =>
@@ -67,25 +68,21 @@ impl Reader {
             E::Lit(literal) => self.read_literal(&literal.lit)?,
             E::Path(path) if path.qself.is_none() => ExprKind::Item(self.read_path(&path.path)?),
             E::Field(field) => ExprKind::Field(self.read_expr(&field.base)?, compact_text(&field.member).into()),
+
             E::Unary(unary) if matches!(unary.op, UnOp::Deref(_)) => ExprKind::Deref(self.read_expr(&unary.expr)?),
             E::Unary(unary) if matches!(unary.op, UnOp::Not(_)) => ExprKind::Not(self.read_expr(&unary.expr)?),
             E::Reference(borrow) if borrow.mutability.is_some() => ExprKind::BorrowMut(self.read_expr(&borrow.expr)?),
             E::Reference(borrow) => ExprKind::Borrow(self.read_expr(&borrow.expr)?),
             E::Tuple(tuple) => ExprKind::Tuple(self.read_exprs(&tuple.elems)?),
             E::Array(array) => ExprKind::Array(self.read_exprs(&array.elems)?),
-            E::Struct(literal) if literal.qself.is_none() => {
-                let read_field =
-                    |field: &syn::FieldValue| Ok((compact_text(&field.member).into(), self.read_expr(&field.expr)?));
-                let fields = literal.fields.iter().map(read_field).collect::<Outcome<_>>()?;
-                let base = literal.rest.as_ref().map(|base| self.read_expr(base)).transpose()?;
-                ExprKind::Struct(self.read_path(&literal.path)?, fields, base)
-            }
+            E::Struct(literal) if literal.qself.is_none() => self.read_struct_literal(literal)?,
             E::Range(syn::ExprRange { start: Some(start), limits: syn::RangeLimits::HalfOpen(_), end, .. }) => {
                 match end {
                     Some(end) => ExprKind::Operator("_.._", vec![self.read_expr(start)?, self.read_expr(end)?]),
                     None => ExprKind::Operator("_..", vec![self.read_expr(start)?]),
                 }
             }
+
             E::Binary(binary) => self.read_binary(binary)?,
             E::Call(call) => match &*call.func {
                 E::Path(path) if path.qself.is_none() => {
@@ -101,6 +98,7 @@ impl Reader {
             E::Closure(closure) => self.read_closure(closure)?,
             E::Assign(assign) => ExprKind::Assign(self.read_expr(&assign.left)?, self.read_expr(&assign.right)?),
             E::Infer(_) => ExprKind::Underscore,
+
             E::If(if_expr) => {
                 let otherwise =
                     self.read_expr_or_unit(if_expr.else_branch.as_ref().map(|(_, branch)| &**branch), expr)?;
@@ -116,6 +114,7 @@ impl Reader {
                 self.read_expr(&match_expr.expr)?,
                 match_expr.arms.iter().map(|arm| self.read_arm(arm)).collect::<Outcome<_>>()?,
             ),
+
             E::While(while_loop) => {
                 let iteration =
                     self.read_if(&while_loop.cond, &while_loop.body, self.expr_at(ExprKind::Break, expr))?;
@@ -126,12 +125,10 @@ impl Reader {
             E::Continue(jump) if jump.label.is_none() => ExprKind::Continue,
             E::ForLoop(for_loop) => {
                 let pattern = self.read_pattern(&for_loop.pat)?;
-                ExprKind::For {
-                    pattern,
-                    items: self.read_expr(&for_loop.expr)?,
-                    body: self.read_block(&for_loop.body)?,
-                }
+                let items = self.read_expr(&for_loop.expr)?;
+                ExprKind::For { pattern, items, body: self.read_block(&for_loop.body)? }
             }
+
             E::Return(jump) => ExprKind::Return(self.read_expr_or_unit(jump.expr.as_deref(), expr)?),
             E::Macro(call) => self.read_macro(&call.mac)?,
             _ => return self.reject(expr),
@@ -181,7 +178,8 @@ impl Reader {
 
         match names.as_slice() {
             [name] => {
-                Ok(Item { owner: matches!(&**name, "Some" | "None").then(|| "Option".into()), name: name.clone() })
+                let owner = matches!(&**name, "Some" | "None").then(|| "Option".into());
+                Ok(Item { owner, name: name.clone() })
             }
             [owner, name] => Ok(Item { owner: Some(owner.clone()), name: name.clone() }),
             [root, module, name] if &**root == "core" => {
@@ -206,6 +204,16 @@ impl Reader {
             Ok(value @ 0..128) if number.suffix().is_empty() => Ok(value),
             _ => self.reject(number),
         }
+    }
+
+    fn read_struct_literal(&self, literal: &syn::ExprStruct) -> Outcome<ExprKind> {
+        let mut fields = Vec::new();
+        for field in &literal.fields {
+            fields.push((compact_text(&field.member).into(), self.read_expr(&field.expr)?));
+        }
+
+        let base = literal.rest.as_ref().map(|base| self.read_expr(base)).transpose()?;
+        Ok(ExprKind::Struct(self.read_path(&literal.path)?, fields, base))
     }
 
     fn read_binary(&self, binary: &syn::ExprBinary) -> Outcome<ExprKind> {
@@ -246,11 +254,10 @@ impl Reader {
     fn read_if(&self, condition: &syn::Expr, then: &syn::Block, otherwise: Expr) -> Outcome<ExprKind> {
         let mut guard = self.read_conditions(condition)?;
         let LetCondition { pattern, value } = guard.remove(0);
+
         let then_arm = Arm { pattern, guard, body: self.read_block(then)? };
-        Ok(ExprKind::Match(
-            value,
-            vec![then_arm, Arm { pattern: Pattern::Wildcard, guard: Vec::new(), body: otherwise }],
-        ))
+        let else_arm = Arm { pattern: Pattern::Wildcard, guard: Vec::new(), body: otherwise };
+        Ok(ExprKind::Match(value, vec![then_arm, else_arm]))
     }
 
     pub(super) fn read_conditions(&self, condition: &syn::Expr) -> Outcome<Vec<LetCondition>> {
@@ -260,7 +267,9 @@ impl Reader {
                 value: self.read_expr(&binding.expr)?,
             }]),
             syn::Expr::Binary(chain) if has_let(condition) => {
-                Ok(self.read_conditions(&chain.left)?.into_iter().chain(self.read_conditions(&chain.right)?).collect())
+                let mut conditions = self.read_conditions(&chain.left)?;
+                conditions.extend(self.read_conditions(&chain.right)?);
+                Ok(conditions)
             }
             other => Ok(vec![LetCondition { pattern: Pattern::Bool(true), value: self.read_expr(other)? }]),
         }
@@ -275,11 +284,8 @@ impl Reader {
         let read_statement = |statement: &syn::Stmt| match statement {
             syn::Stmt::Local(syn::Local { pat, init: Some(init), .. }) => {
                 let otherwise = init.diverge.as_ref().map(|(_, otherwise)| self.read_expr(otherwise)).transpose()?;
-                Ok(Stmt::Let {
-                    pattern: self.read_parameter(pat)?.pattern,
-                    value: self.read_expr(&init.expr)?,
-                    otherwise,
-                })
+                let pattern = self.read_parameter(pat)?.pattern;
+                Ok(Stmt::Let { pattern, value: self.read_expr(&init.expr)?, otherwise })
             }
             syn::Stmt::Expr(value, semicolon) => {
                 Ok(Stmt::Expr { value: self.read_expr(value)?, has_semicolon: semicolon.is_some() })
@@ -291,7 +297,8 @@ impl Reader {
             syn::Stmt::Local(_) | syn::Stmt::Item(_) => self.reject(statement),
         };
 
-        Ok(self.expr_at(ExprKind::Block(block.stmts.iter().map(read_statement).collect::<Outcome<_>>()?), block))
+        let statements = block.stmts.iter().map(read_statement).collect::<Outcome<_>>()?;
+        Ok(self.expr_at(ExprKind::Block(statements), block))
     }
 }
 
@@ -302,5 +309,6 @@ fn has_let(condition: &syn::Expr) -> bool {
     }
 }
 
-/// The proof doesn't look inside node IDs or ballots, but the code constructs these two. Each has its own library rule.
+/// The only node ID and ballot that the code may construct, since the proof can't see inside these types. Each has its
+/// own library rule.
 const CONSTANT_EXPRESSIONS: &[&str] = &["NodeId(0)", "Ballot{round:0,node:NodeId(0)}"];

@@ -11,10 +11,11 @@ impl Reader {
     /// Accepts only lifetimes and the type parameter `V`. Any other parameter could shadow a known type, and any bound
     /// other than `Value` could bring new methods into scope.
     pub(crate) fn check_generics(&self, generics: &syn::Generics) -> Outcome<()> {
-        let is_lifetime = |bound: &syn::TypeParamBound| matches!(bound, syn::TypeParamBound::Lifetime(_));
+        let is_lifetime_bound = |bound: &syn::TypeParamBound| matches!(bound, syn::TypeParamBound::Lifetime(_));
         for predicate in generics.where_clause.iter().flat_map(|clause| &clause.predicates) {
-            if !matches!(predicate, syn::WherePredicate::Type(predicate) if predicate.bounds.iter().all(is_lifetime)) {
-                return self.reject(predicate);
+            match predicate {
+                syn::WherePredicate::Type(clause) if clause.bounds.iter().all(is_lifetime_bound) => {}
+                _ => return self.reject(predicate),
             }
         }
 
@@ -47,8 +48,11 @@ impl Reader {
                 }
                 Ok(Type::Named(name, self.read_type_arguments(&path.segments[0].arguments)?))
             }
-            syn::Type::ImplTrait(bounds) => {
-                bounds.bounds.iter().try_for_each(|bound| self.check_bound(bound)).map(|()| Type::Impl)
+            syn::Type::ImplTrait(impl_trait) => {
+                for bound in &impl_trait.bounds {
+                    self.check_bound(bound)?;
+                }
+                Ok(Type::Impl)
             }
             _ => self.reject(ty),
         }

@@ -48,7 +48,10 @@ impl Value {
             _ => None,
         };
 
-        part.map_or_else(|| unsupported(format!("accessing {} of `{}`", describe(projection), self.type_name())), Ok)
+        part.map_or_else(
+            || unsupported(format!("accessing {} of `{}`", describe_projection(projection), self.type_name())),
+            Ok,
+        )
     }
 
     pub(crate) fn project_all(&self, projections: &[Projection]) -> Outcome<Self> {
@@ -58,10 +61,12 @@ impl Value {
     /// Returns a copy of this value in which the part at `projections` is replaced with `new_value`.
     pub(crate) fn with_replaced(&self, projections: &[Projection], new_value: Self) -> Outcome<Self> {
         let Some((projection, rest)) = projections.split_first() else { return Ok(new_value) };
-        let part = self.project(projection)?.with_replaced(rest, new_value)?;
+        let new_part = self.project(projection)?.with_replaced(rest, new_value)?;
+
         let replace_field = |fields: &Fields, name: &Name| -> Fields {
-            let update_field =
-                |(field, old): &(Name, Self)| (field.clone(), if field == name { &part } else { old }.clone());
+            let update_field = |(field, old_value): &(Name, Self)| {
+                (field.clone(), if field == name { &new_part } else { old_value }.clone())
+            };
             fields.iter().map(update_field).collect()
         };
 
@@ -70,14 +75,17 @@ impl Value {
                 Ok(Self::Struct(name.clone(), replace_field(fields, field)))
             }
             (Self::Enum(name, variants), Projection::VariantField { variant, field }) => {
-                let update_variant = |old: &Variant| {
-                    let fields =
-                        if old.name == *variant { replace_field(&old.fields, field) } else { old.fields.clone() };
-                    Variant { fields, ..old.clone() }
+                let update_variant = |old_variant: &Variant| {
+                    let fields = if old_variant.name == *variant {
+                        replace_field(&old_variant.fields, field)
+                    } else {
+                        old_variant.fields.clone()
+                    };
+                    Variant { fields, ..old_variant.clone() }
                 };
                 Ok(Self::Enum(name.clone(), variants.iter().map(update_variant).collect()))
             }
-            (Self::Table(kind, table), Projection::Key(key)) => Ok(Self::Table(*kind, table.insert(key, &part)?)),
+            (Self::Table(kind, table), Projection::Key(key)) => Ok(Self::Table(*kind, table.insert(key, &new_part)?)),
             _ => unsupported(format!("modifying a value of type `{}`", self.type_name())),
         }
     }
@@ -85,9 +93,11 @@ impl Value {
     /// Returns the projections that lead to each of the smallest parts that differ syntactically in `other`.
     pub(crate) fn differences(&self, other: &Self) -> Outcome<Vec<Vec<Projection>>> {
         let have_same_variants = |left: &[Variant], right: &[Variant]| {
-            left.iter()
-                .map(|variant| (&variant.name, &variant.condition))
-                .eq(right.iter().map(|variant| (&variant.name, &variant.condition)))
+            left.len() == right.len()
+                && left
+                    .iter()
+                    .zip(right)
+                    .all(|(left, right)| left.name == right.name && left.condition == right.condition)
         };
 
         let mut projections = Vec::new();
@@ -98,27 +108,25 @@ impl Value {
             }
             (Self::Enum(_, left), Self::Enum(_, right)) if have_same_variants(left, right) => {
                 for Variant { name, fields, .. } in left.iter() {
-                    projections.extend(
-                        fields
-                            .iter()
-                            .map(|(field, _)| Projection::VariantField { variant: name.clone(), field: field.clone() }),
-                    );
+                    for (field, _) in fields.iter() {
+                        projections.push(Projection::VariantField { variant: name.clone(), field: field.clone() });
+                    }
                 }
             }
+            // The empty list of projections means the whole value.
             _ => return Ok(vec![Vec::new()]),
         }
 
         let mut differences = Vec::new();
         for projection in projections {
-            let inner = self.project(&projection)?.differences(&other.project(&projection)?)?;
-            differences.extend(inner.into_iter().map(|rest| [vec![projection.clone()], rest].concat()));
+            let inner_differences = self.project(&projection)?.differences(&other.project(&projection)?)?;
+            differences.extend(inner_differences.into_iter().map(|rest| [vec![projection.clone()], rest].concat()));
         }
         Ok(differences)
     }
 }
 
-/// Describes a projection for an error message.
-fn describe(projection: &Projection) -> String {
+fn describe_projection(projection: &Projection) -> String {
     match projection {
         Projection::Field(name) => format!("the field `{name}`"),
         Projection::VariantField { variant, field } => format!("the field `{field}` in the variant `{variant}`"),

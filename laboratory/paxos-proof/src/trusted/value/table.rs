@@ -44,7 +44,8 @@ impl Table {
 
     /// Returns the generic row, with fresh variables in its key.
     pub(crate) fn generic_row(&self) -> Outcome<Option<Row>> {
-        self.0.as_ref().map_or(Ok(None), |row| self.row_at(&row.key.with_fresh_variables("key")?))
+        let Some(row) = &self.0 else { return Ok(None) };
+        self.row_at(&row.key.with_fresh_variables("key")?)
     }
 
     pub(crate) fn contains_key(&self, key: &Value) -> Outcome<Term> {
@@ -56,8 +57,8 @@ impl Table {
     }
 
     pub(crate) fn has_rows(&self) -> Outcome<Term> {
-        self.generic_row()?
-            .map_or_else(|| Ok(Term::boolean(false)), |row| Ok(row.is_present.exists(&row.key.leaves()?)))
+        let Some(row) = self.generic_row()? else { return Ok(Term::boolean(false)) };
+        Ok(row.is_present.exists(&row.key.leaves()?))
     }
 
     /// Replaces each row's item with the result of `new_item`.
@@ -75,14 +76,16 @@ impl Table {
     pub(crate) fn insert(&self, key: &Value, item: &Value) -> Outcome<Self> {
         let generic_key = key.with_fresh_variables("key")?;
         let is_inserted_key = generic_key.equals(key)?;
-        Ok(Self::from_row(match self.row_at(&generic_key)? {
-            Some(old) => Row {
+
+        let row = match self.row_at(&generic_key)? {
+            Some(old_row) => Row {
                 key: generic_key,
-                is_present: is_inserted_key.or(&old.is_present),
-                item: Value::if_else(&is_inserted_key, item, &old.item)?,
+                is_present: is_inserted_key.or(&old_row.is_present),
+                item: Value::if_else(&is_inserted_key, item, &old_row.item)?,
             },
             None => Row { key: generic_key, is_present: is_inserted_key, item: item.clone() },
-        }))
+        };
+        Ok(Self::from_row(row))
     }
 
     pub(crate) fn remove(&self, key: &Value) -> Outcome<Self> {
@@ -94,6 +97,7 @@ impl Table {
     pub(crate) fn overlay(&self, base: &Self) -> Outcome<Self> {
         let Some(row) = self.generic_row()? else { return Ok(base.clone()) };
         let Some(base_row) = base.row_at(&row.key)? else { return Ok(self.clone()) };
+
         let item = Value::if_else(&row.is_present, &row.item, &base_row.item)?;
         Ok(Self::from_row(Row { key: row.key, is_present: row.is_present.or(&base_row.is_present), item }))
     }
@@ -123,20 +127,19 @@ impl Table {
     pub(super) fn equals(&self, other: &Self) -> Outcome<Term> {
         let Some(left) = self.generic_row()? else { return Ok(other.has_rows()?.not()) };
         let Some(right) = other.row_at(&left.key)? else { return Ok(self.has_rows()?.not()) };
-        let rows_are_equal =
-            left.is_present.equals(&right.is_present).and(&left.is_present.implies(&left.item.equals(&right.item)?));
-        Ok(rows_are_equal.for_all(&left.key.leaves()?))
+
+        let keys_match = left.is_present.equals(&right.is_present);
+        let items_match = left.is_present.implies(&left.item.equals(&right.item)?);
+        Ok(keys_match.and(&items_match).for_all(&left.key.leaves()?))
     }
 
     pub(super) fn if_else(condition: &Term, then: &Self, otherwise: &Self) -> Outcome<Self> {
         let Some(left) = then.generic_row()? else { return otherwise.filter(|_| Ok(condition.not())) };
         let Some(right) = otherwise.row_at(&left.key)? else { return then.filter(|_| Ok(condition.clone())) };
+
         let item = Value::if_else(condition, &left.item, &right.item)?;
-        Ok(Self::from_row(Row {
-            key: left.key,
-            is_present: condition.if_else(&left.is_present, &right.is_present),
-            item,
-        }))
+        let is_present = condition.if_else(&left.is_present, &right.is_present);
+        Ok(Self::from_row(Row { key: left.key, is_present, item }))
     }
 
     pub(super) fn map_terms(&self, transform: &mut dyn FnMut(&Term) -> Term) -> Outcome<Self> {

@@ -1,4 +1,5 @@
-//! Library rules for `BTreeMap` and `Vec`.
+//! The interpreter's models (*rules*) of `BTreeMap` and `Vec`. A call keeps the receiver's value from before any
+//! update, so `insert` and `remove` use `get` to return the old item.
 
 use std::rc::Rc;
 
@@ -61,7 +62,9 @@ pub(super) fn iter(_: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
 }
 
 pub(super) fn insert(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
-    let map = call.receiver_map()?.insert(&call.data_arg(machine, 1)?, &call.arguments[2].to_owned_data()?)?;
+    let old_map = call.receiver_map()?;
+    let key = call.data_arg(machine, 1)?;
+    let map = old_map.insert(&key, &call.arguments[2].to_owned_data()?)?;
     call.store(machine, map)
 }
 
@@ -72,10 +75,9 @@ fn remove(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
 }
 
 fn entry(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
-    Ok(Value::Handle(
-        "MapEntry",
-        [machine.mutable_reference(call.receiver_place()?.clone())?, call.data_arg(machine, 1)?].into(),
-    ))
+    let map_reference = machine.mutable_reference(call.receiver_place()?.clone())?;
+    let key = call.data_arg(machine, 1)?;
+    Ok(Value::Handle("MapEntry", [map_reference, key].into()))
 }
 
 /// Models `or_default`. The only supported default is the empty `NodeSet`.
@@ -111,7 +113,8 @@ fn or_insert(
     Ok(Value::Reference(place.join(Projection::Key(Rc::new(key.clone())))))
 }
 
-/// Models `range(start..)`. The proof doesn't order node IDs, but it knows that none is lower than `NodeId(0)`.
+/// Models `range(start..)`. The proof doesn't order node IDs, but none is lower than `NodeId(0)`, so a start of
+/// `(first, NodeId(0))` only constrains the key's first field.
 fn range(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
     let start = &handle_contents(&call.arguments[1], "RangeFrom")?[0];
     let rows = match start {
@@ -124,9 +127,9 @@ fn range(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
 }
 
 fn chain(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
-    Ok(Value::List(
-        [list_items(machine, &call.arguments[0])?, list_items(machine, &call.arguments[1])?].concat().into(),
-    ))
+    let mut items = list_items(machine, &call.arguments[0])?;
+    items.extend(list_items(machine, &call.arguments[1])?);
+    Ok(Value::List(items.into()))
 }
 
 fn extend(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {

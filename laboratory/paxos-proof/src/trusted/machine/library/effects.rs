@@ -1,4 +1,4 @@
-//! Library rules for `Effects`.
+//! The interpreter's models (*rules*) of the methods and fields of `Effects`.
 //!
 //! In the model, any node can receive any message and any timer can fire at any time, so these rules ignore recipients
 //! and timers.
@@ -10,7 +10,7 @@ use crate::trusted::stop::{Outcome, unsupported};
 use crate::trusted::value::{Collection, Value};
 
 pub(super) const RULES: &[(&str, Rule)] = &[
-    ("Effects::new()", new),
+    ("Effects::new()", new_effects),
     ("Effects.send(_, _)", |machine, call| add_last_argument(machine, call, EffectKind::Send)),
     ("Effects.send_after_sync(_, _)", |machine, call| add_last_argument(machine, call, EffectKind::SendAfterSync)),
     ("Effects.persist(_)", |machine, call| add_last_argument(machine, call, EffectKind::Persist)),
@@ -23,15 +23,14 @@ pub(super) const RULES: &[(&str, Rule)] = &[
     ("Records.extend(_)", |machine, call| extend(machine, call, EffectKind::Persist)),
 ];
 
-/// Adds the call's last argument as an effect.
 pub(super) fn add_last_argument(machine: &mut Machine<'_>, call: &Call<'_>, kind: EffectKind) -> Outcome<Value> {
     let value = call.data_arg(machine, call.arguments.len() - 1)?;
     add_effect(machine, call, kind, value)
 }
 
-/// Models `Effects::new`. The interpreter has only one list of effects, so the code may create one only where the
-/// driver hasn't passed one in.
-fn new(machine: &mut Machine<'_>, _: &Call<'_>) -> Outcome<Value> {
+/// Models `Effects::new_effects`. The interpreter has only one list of effects, so the code may create one only where
+/// the driver hasn't passed one in.
+fn new_effects(machine: &mut Machine<'_>, _: &Call<'_>) -> Outcome<Value> {
     if machine.environment.allows_new_effects() {
         return Ok(Value::Handle("Effects", [].into()));
     }

@@ -1,8 +1,8 @@
-//! Library rules for iterators and ranges.
+//! The interpreter's models (*rules*) of iterators and ranges.
 //!
 //! An iterator is modelled as a table that yields its items in key order. Its closures must be pure, and are evaluated
-//! immediately on the generic row. Rust runs them lazily, but the result is the same because the variables that they
-//! capture stay borrowed until then.
+//! immediately on the *generic row*, which stands for all rows. Rust runs them lazily, but the result is the same
+//! because the variables that they capture stay borrowed until then.
 
 use super::{Call, Machine, Rule, handle_contents, iterator};
 use crate::trusted::stop::{Outcome, Stop, unsupported};
@@ -125,10 +125,12 @@ fn numbers_in(range: &Value) -> Outcome<Table> {
     Table::from_row(Row { key: number.clone(), is_present: Term::boolean(true), item: number }).within(range)
 }
 
-/// Keeps the items for which the closure's result satisfies `is_wanted`.
-fn filter_items(machine: &mut Machine<'_>, call: &Call<'_>, is_wanted: fn(&Term) -> Term) -> Outcome<Table> {
+/// Keeps the items for which `should_keep` holds of the closure's result. Pass `Term::clone` to keep the matching
+/// items, or `Term::not` to keep the others.
+fn filter_items(machine: &mut Machine<'_>, call: &Call<'_>, should_keep: fn(&Term) -> Term) -> Outcome<Table> {
     receiver_items(call)?.filter(|row| {
-        Ok(is_wanted(&machine.run_pure(|machine| call.call_closure(machine, &row.item))?.to_term(Sort::Bool)?))
+        let result = machine.run_pure(|machine| call.call_closure(machine, &row.item))?;
+        Ok(should_keep(&result.to_term(Sort::Bool)?))
     })
 }
 
@@ -156,7 +158,8 @@ fn by_ref(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
 /// already have taken some.
 fn take_from_reference(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
     let range = Value::range(fresh_slot(machine)?, fresh_slot(machine)?);
-    Ok(iterator(loop_items(&handle_contents(&call.arguments[0], "ByRef")?[0])?.within(&range)?))
+    let items = loop_items(&handle_contents(&call.arguments[0], "ByRef")?[0])?;
+    Ok(iterator(items.within(&range)?))
 }
 
 fn filter_map(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
@@ -203,8 +206,13 @@ fn collect(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
         Value::Term(node) if node.sort() == Sort::Node && row.item == row.key => {
             Ok(Value::Table(Set, Table::from_row(Row { item: Value::unit(), ..row })))
         }
-        Value::Struct(name, pair) if name.is_empty() && pair.len() == 2 && pair[0].1 == row.key && !has_number_keys => {
-            Ok(Value::Table(Map, Table::from_row(Row { item: pair[1].1.clone(), ..row })))
+        Value::Struct(name, pair)
+            if let [(_, key), (_, item)] = &**pair
+                && name.is_empty()
+                && *key == row.key
+                && !has_number_keys =>
+        {
+            Ok(Value::Table(Map, Table::from_row(Row { item: item.clone(), ..row })))
         }
         _ => unsupported("this use of `collect`"),
     }

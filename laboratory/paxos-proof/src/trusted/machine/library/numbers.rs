@@ -1,4 +1,4 @@
-//! Library rules for `bool`, numbers and `Slot`. A slot and its number are modelled as the same integer.
+//! The interpreter's models (*rules*) of `bool`, numbers and `Slot`. A slot and its number are the same integer.
 //!
 //! The interpreter doesn't know a number's type, only that it is a `u64` or `usize`, or is computed from literals
 //! alone.
@@ -72,12 +72,13 @@ fn new_slot(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
 /// Models `checked_add` on a ballot's round. Any other number is rejected, because its type might not be `u64`.
 fn checked_add(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
     let number = call.term_arg(machine, 0, Sort::Number)?;
-    if !matches!(number.operator(), Operator::Variable { .. })
-        || machine.program.protocol.sort_of("u64") != Some(Sort::Number)
-    {
+    let is_variable = matches!(number.operator(), Operator::Variable { .. });
+    let is_ballot_proof = machine.program.protocol.sort_of("u64") == Some(Sort::Number);
+    if !is_variable || !is_ballot_proof {
         return unsupported("`checked_add` on anything but the round in `Ballot::above`");
     }
 
     let sum = number.plus(&call.term_arg(machine, 1, Sort::Number)?);
-    Ok(Value::some_if(Term::literal(Sort::Number, u64::MAX).less_than(&sum).not(), sum.into()))
+    let overflows = Term::literal(Sort::Number, u64::MAX).less_than(&sum);
+    Ok(Value::some_if(overflows.not(), sum.into()))
 }

@@ -1,4 +1,5 @@
-//! Library rules for `Option`, `bool::then_some` and `mem::replace`.
+//! The interpreter's models (*rules*) of `Option`, `bool::then_some` and `mem::replace`. A method's `arguments[0]` is
+//! the receiver's value before the call.
 
 use super::{Call, Machine, Rule};
 use crate::trusted::stop::{Outcome, unsupported};
@@ -11,7 +12,8 @@ pub(super) const RULES: &[(&str, Rule)] = &[
     ("Option.cloned()", |machine, call| call.data_arg(machine, 0)),
     ("Option.as_mut()", as_mut),
     ("Option.take()", |machine, call| {
-        machine.set(call.receiver_place()?, Value::none()).map(|()| call.arguments[0].clone())
+        machine.set(call.receiver_place()?, Value::none())?;
+        Ok(call.arguments[0].clone())
     }),
     ("Option.is_some()", |_, call| Ok(call.arguments[0].is_some()?.into())),
     ("Option.is_none()", |_, call| Ok(call.arguments[0].is_some()?.not().into())),
@@ -62,9 +64,10 @@ fn map(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
 }
 
 fn map_or(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
+    let default = &call.arguments[1];
     match apply_to_content(machine, call)? {
-        Some(result) => Value::if_else(&call.arguments[0].is_some()?, &result, &call.arguments[1]),
-        None => Ok(call.arguments[1].clone()),
+        Some(result) => Value::if_else(&call.arguments[0].is_some()?, &result, default),
+        None => Ok(default.clone()),
     }
 }
 
@@ -81,9 +84,10 @@ fn and_then(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
 }
 
 fn unwrap_or(_: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
+    let default = &call.arguments[1];
     match call.arguments[0].option_content()? {
-        Some((is_some, content)) => Value::if_else(&is_some, &content, &call.arguments[1]),
-        None => Ok(call.arguments[1].clone()),
+        Some((is_some, content)) => Value::if_else(&is_some, &content, default),
+        None => Ok(default.clone()),
     }
 }
 
@@ -91,8 +95,10 @@ fn replace(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
     let Value::Reference(place) = &call.arguments[0] else {
         return unsupported("modifying a value through this expression");
     };
+
     let old_value = machine.get(place)?;
-    machine.set(place, call.arguments[1].clone()).map(|()| old_value)
+    machine.set(place, call.arguments[1].clone())?;
+    Ok(old_value)
 }
 
 fn max(_: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {

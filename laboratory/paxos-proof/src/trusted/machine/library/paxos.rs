@@ -1,4 +1,4 @@
-//! Library rules for the workspace's own types that the roles use: `NodeSet`, `Quorums`, `Ballot` and `Entry`.
+//! The interpreter's models (*rules*) of the workspace's `NodeSet`, `Quorums`, `Ballot` and `Entry`.
 
 use super::{Call, Machine, Rule, iterator};
 use crate::trusted::stop::Outcome;
@@ -92,10 +92,13 @@ fn ballot_owner(ballot: Term) -> Term {
 fn above(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
     let is_some = machine.fresh_symbol(Sort::Bool)?;
     let ballot = machine.fresh_symbol(Sort::Ballot)?;
-    let is_higher =
-        call.data_arg(machine, 0)?.less_than(&Value::some_if(Term::boolean(true), ballot.clone().into()))?;
+
+    let previous_ballot = call.data_arg(machine, 0)?;
+    let is_higher = previous_ballot.less_than(&Value::some_if(Term::boolean(true), ballot.clone().into()))?;
     let is_owned_by_node = ballot_owner(ballot.clone()).equals(&call.term_arg(machine, 1, Sort::Node)?);
-    machine.assume(&is_some.implies(&Term::all([is_higher, is_owned_by_node, ballot.equals(&fast_ballot()).not()])))?;
+    let is_not_fast = ballot.equals(&fast_ballot()).not();
+    machine.assume(&is_some.implies(&Term::all([is_higher, is_owned_by_node, is_not_fast])))?;
+
     Ok(Value::some_if(is_some, ballot.into()))
 }
 

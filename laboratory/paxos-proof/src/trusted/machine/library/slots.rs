@@ -1,5 +1,5 @@
-//! Library rules for `Slots` and `SharedSlots`, which are sorted maps from slots to values. z3 must prove that callers
-//! meet the preconditions in their documentation.
+//! The interpreter's models (*rules*) of `Slots` and `SharedSlots`, which are sorted maps from slots to values. z3 must
+//! prove that callers meet the preconditions in their documentation.
 
 use super::collections::{get, insert, iter};
 use super::iterators::{first, last, loop_items, map_items};
@@ -17,7 +17,7 @@ pub(super) const RULES: &[(&str, Rule)] = &[
     ("Slots.push(_, _)", push),
     ("Slots.iter()", iter),
     ("Slots.into_iter()", iter),
-    ("Slots.from(_)", from),
+    ("Slots.from(_)", iter_from),
     ("Slots.first()", |machine, call| first(machine, &call.receiver_map()?.entries()?)),
     ("Slots.last()", |machine, call| last(machine, &call.receiver_map()?.entries()?)),
     ("Slots.first_mut()", |machine, call| select_mut(machine, call, first, call.receiver_map()?)),
@@ -33,7 +33,7 @@ pub(super) const RULES: &[(&str, Rule)] = &[
     ("SharedSlots.insert_all(_, _)", |machine, call| insert_list(machine, call, None)),
     ("SharedSlots.insert_part(_, _, _)", |machine, call| insert_list(machine, call, Some(&call.arguments[1]))),
     ("SharedSlots.iter()", iter),
-    ("SharedSlots.from(_)", from),
+    ("SharedSlots.from(_)", iter_from),
     ("SharedSlots.first()", |machine, call| first(machine, &call.receiver_map()?.keys()?)),
     ("SharedSlots.end()", end),
     ("SharedSlots.forget(_)", forget),
@@ -49,7 +49,7 @@ pub(super) const RULES: &[(&str, Rule)] = &[
     ("SlotsOfList.zip(_)", |_, call| Ok(wrap_items(unwrap_items(&call.arguments[1])?.entries()?))),
 ];
 
-fn from(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
+fn iter_from(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
     Ok(iterator(call.receiver_map()?.starting_at(&call.data_arg(machine, 1)?)?.entries()?))
 }
 
@@ -75,28 +75,30 @@ fn select_mut(
 
 fn at_or_before(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
     let slot = call.data_arg(machine, 1)?;
-    last(machine, &call.receiver_map()?.filter(|row| Ok(slot.less_than(&row.key)?.not()))?.entries()?)
+    let candidates = call.receiver_map()?.filter(|row| Ok(slot.less_than(&row.key)?.not()))?;
+    last(machine, &candidates.entries()?)
 }
 
 fn at_or_before_mut(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
     let slot = call.data_arg(machine, 1)?;
-    select_mut(machine, call, last, &call.receiver_map()?.filter(|row| Ok(slot.less_than(&row.key)?.not()))?)
+    let candidates = call.receiver_map()?.filter(|row| Ok(slot.less_than(&row.key)?.not()))?;
+    select_mut(machine, call, last, &candidates)
 }
 
-/// Returns a handle that only a loop can use.
+/// Models `range_mut` with a placeholder that only a loop can use.
 fn range_mut(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
-    Ok(Value::Handle(
-        "RangeMut",
-        [machine.mutable_reference(call.receiver_place()?.clone())?, call.data_arg(machine, 1)?].into(),
-    ))
+    let map_reference = machine.mutable_reference(call.receiver_place()?.clone())?;
+    let range = call.data_arg(machine, 1)?;
+    Ok(Value::Handle("RangeMut", [map_reference, range].into()))
 }
 
 fn pop_first(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
-    let first = first(machine, &call.receiver_map()?.entries()?)?;
-    if let Some((_, pair)) = first.option_content()? {
-        call.store(machine, call.receiver_map()?.remove(&pair.field("0")?)?)?;
+    let first_entry = first(machine, &call.receiver_map()?.entries()?)?;
+    if let Some((_, entry)) = first_entry.option_content()? {
+        let slot = entry.field("0")?;
+        call.store(machine, call.receiver_map()?.remove(&slot)?)?;
     }
-    Ok(first)
+    Ok(first_entry)
 }
 
 fn forget_below(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
@@ -123,15 +125,16 @@ fn end(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
     let Some((is_some, slot)) = last(machine, &call.receiver_map()?.keys()?)?.option_content()? else {
         return Ok(zero.into());
     };
-    Ok(is_some.if_else(&slot.to_term(Sort::Slot)?.plus(&Term::literal(Sort::Slot, 1)), &zero).into())
+    let next_slot = slot.to_term(Sort::Slot)?.plus(&Term::literal(Sort::Slot, 1));
+    Ok(is_some.if_else(&next_slot, &zero).into())
 }
 
 /// Inserts a list of votes, or only those in `range`. The list comes from `Proposals::votes` and knows its slots, so
 /// the code must insert it at those slots.
 fn insert_list(machine: &mut Machine<'_>, call: &Call<'_>, range: Option<&Value>) -> Outcome<Value> {
-    let [.., first, list] = call.arguments.as_slice() else { return unsupported("this list of votes") };
-    let [list_first, votes] = handle_contents(list, "Votes")? else { return unsupported("this list of votes") };
-    machine.require(call.line, first.equals(list_first)?)?;
+    let [.., first_slot, list] = call.arguments.as_slice() else { return unsupported("this list of votes") };
+    let [list_first_slot, votes] = handle_contents(list, "Votes")? else { return unsupported("this list of votes") };
+    machine.require(call.line, first_slot.equals(list_first_slot)?)?;
 
     let mut votes = loop_items(votes)?;
     if let Some(range) = range {
@@ -144,7 +147,7 @@ fn insert_list(machine: &mut Machine<'_>, call: &Call<'_>, range: Option<&Value>
 /// call can stand for all of them, provided that it modifies nothing and each of its effects belongs to one value.
 fn move_below(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
     let end = call.data_arg(machine, 1)?;
-    let moved = call.receiver_map()?.below(&end)?;
+    let moved_rows = call.receiver_map()?.below(&end)?;
     let Value::Reference(target) = &call.arguments[2] else { return unsupported("this destination for `move_below`") };
     let target = machine.follow_references(target.clone())?;
     let Value::Table(SharedSlots, target_table) = machine.get(&target)? else {
@@ -152,15 +155,24 @@ fn move_below(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
     };
 
     // All of the target's slots must be lower than the moved ones.
-    let out_of_order = moved.filter(|row| target_table.starting_at(&row.key)?.has_rows())?;
+    let out_of_order = moved_rows.filter(|row| target_table.starting_at(&row.key)?.has_rows())?;
     machine.require(call.line, out_of_order.has_rows()?.not())?;
 
+    run_move_closure(machine, call, &moved_rows)?;
+
+    machine.set(&target, Value::Table(SharedSlots, moved_rows.overlay(&target_table)?))?;
+    call.store(machine, call.receiver_map()?.starting_at(&end)?)
+}
+
+/// Calls the closure of `move_below` once for all the moved rows, and turns its effects into iterators.
+fn run_move_closure(machine: &mut Machine<'_>, call: &Call<'_>, moved_rows: &Table) -> Outcome<()> {
     let write_count = machine.writes.len();
     let effect_count = machine.effects.len();
-    let arguments =
-        vec![Value::Handle("FirstOfList", [].into()), Value::Handle("List", [iterator(moved.clone())].into())];
-    if machine.branch(&moved.has_rows()?)? {
-        machine.call_value(&call.arguments[3], arguments, call.line)?;
+
+    if machine.branch(&moved_rows.has_rows()?)? {
+        let first_slot = Value::Handle("FirstOfList", [].into());
+        let list = Value::Handle("List", [iterator(moved_rows.clone())].into());
+        machine.call_value(&call.arguments[3], vec![first_slot, list], call.line)?;
     }
     if machine.writes.len() != write_count {
         return unsupported("modifying state in the closure passed to `move_below`");
@@ -172,9 +184,7 @@ fn move_below(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
         };
         machine.effects[index].value = iterator(values.map(|row| machine.copy_data(&row.item))?);
     }
-
-    machine.set(&target, Value::Table(SharedSlots, moved.overlay(&target_table)?))?;
-    call.store(machine, call.receiver_map()?.starting_at(&end)?)
+    Ok(())
 }
 
 fn wrap_items(items: Table) -> Value {
