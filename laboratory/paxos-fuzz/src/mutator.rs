@@ -1,7 +1,8 @@
 //! Generates fuzzing inputs by randomly mutating existing ones. The same seed always produces the same inputs.
 //!
 //! The mutator makes only two assumptions about data formats: lengths and counters are little-endian integers, and data
-//! is a sequence of parts. It often sets an integer to a boundary value, because that is where bugs are most likely.
+//! is a sequence of records that can be copied, moved or dropped. It often sets an integer to a boundary value, because
+//! that is where bugs are most likely.
 
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -20,8 +21,8 @@ impl Mutator {
         Self { rng: ChaCha8Rng::seed_from_u64(seed), max_input_bytes }
     }
 
-    /// Returns one of `inputs` with one to eight mutations applied. Occasionally, or if `inputs` is empty, it returns
-    /// random bytes instead.
+    /// Returns one of `inputs` with one to eight mutations applied. One time in 64, or if `inputs` is empty, it returns
+    /// up to 256 random bytes instead.
     pub fn next(&mut self, inputs: &[Vec<u8>]) -> Vec<u8> {
         if inputs.is_empty() || self.rng.random_ratio(1, 64) {
             let length = self.rng.random_range(0..=self.max_input_bytes.min(256));
@@ -63,7 +64,8 @@ impl Mutator {
             5 => {
                 let other_input = self.pick_input(inputs).clone();
                 let start = self.rng.random_range(0..=other_input.len());
-                bytes.splice(offset..offset + length, other_input[start..].iter().take(256).copied()).for_each(drop);
+                let fragment = other_input[start..].iter().take(256).copied();
+                bytes.splice(offset..offset + length, fragment).for_each(drop);
             }
             6 => self.mutate_integer(bytes, offset),
             // Insert a random byte.
@@ -82,6 +84,7 @@ impl Mutator {
     fn mutate_integer(&mut self, bytes: &mut [u8], offset: usize) {
         let width = 1 << self.rng.random_range(0..4);
         let Some(field) = bytes.get_mut(offset..offset + width) else { return };
+
         let mut padded = [0; 8];
         padded[..width].copy_from_slice(field);
         let old_value = u64::from_le_bytes(padded);

@@ -44,8 +44,9 @@ pub fn try_input(target: &Target, input: &[u8]) -> Result<(), String> {
     catch_unwind(|| target.run(input)).map_err(|panic| panic_message(&*panic).to_owned())
 }
 
-/// Runs a target on its seed inputs, and then on random mutations of them. `rng_seed` determines the mutations. After
-/// each input, `should_continue` decides whether to test another.
+/// Runs a target on its seed inputs (the valid and nearly valid examples that it comes with), and then on random
+/// mutations of them. `rng_seed` determines the mutations. After each input, `should_continue` decides whether to test
+/// another.
 ///
 /// # Errors
 ///
@@ -61,7 +62,8 @@ pub fn fuzz(
     let start = Instant::now();
 
     loop {
-        let input = match usize::try_from(executions).ok().and_then(|index| seed_inputs.get(index)) {
+        let next_seed_input = usize::try_from(executions).ok().and_then(|index| seed_inputs.get(index));
+        let input = match next_seed_input {
             Some(seed_input) => seed_input.clone(),
             None => mutator.next(&seed_inputs),
         };

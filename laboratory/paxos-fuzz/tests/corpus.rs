@@ -1,4 +1,5 @@
-//! Tests the fuzz targets with the inputs in `corpus`, checking that:
+//! Tests the fuzz targets with the inputs in `corpus`, which holds each target's *seeds* (the inputs that mutations
+//! start from) and its past failures. The tests check that:
 //!
 //! - The seeds in `corpus` match those that the targets generate.
 //! - Inputs that have failed in the past now pass.
@@ -22,11 +23,14 @@ fn corpus_dir(target: &Target) -> PathBuf {
 fn read_corpus(target: &Target) -> BTreeMap<String, Vec<u8>> {
     let dir = corpus_dir(target);
     let entries = fs::read_dir(&dir).unwrap_or_else(|error| panic!("{}: {error}", dir.display()));
-    let read_file = |path: PathBuf| {
+
+    let mut corpus = BTreeMap::new();
+    for entry in entries {
+        let path = entry.expect("an entry").path();
         let name = path.file_name().expect("a name").to_string_lossy().into_owned();
-        (name, fs::read(&path).expect("a file"))
-    };
-    entries.map(|entry| read_file(entry.expect("an entry").path())).collect()
+        corpus.insert(name, fs::read(&path).expect("a file"));
+    }
+    corpus
 }
 
 /// The file name prefix of inputs that have failed in the past. These files aren't seeds.
@@ -35,17 +39,14 @@ const REGRESSION_PREFIX: &str = "failed-";
 #[test]
 fn stored_seeds_match_the_generated_ones() {
     for target in &Target::ALL {
-        let seeds: BTreeMap<_, _> =
+        let generated_seeds: BTreeMap<_, _> =
             (target.seeds)().into_iter().map(|(name, bytes)| (name.to_owned(), bytes)).collect();
-        assert!(
-            seeds.values().all(|bytes| bytes.len() <= target.max_input_bytes),
-            "a seed of {} is too long",
-            target.name
-        );
+        let seeds_fit = generated_seeds.values().all(|bytes| bytes.len() <= target.max_input_bytes);
+        assert!(seeds_fit, "a seed of {} is too long", target.name);
 
         if env::var_os("UPDATE_GOLDEN").is_some() {
             fs::create_dir_all(corpus_dir(target)).expect("a folder");
-            for (name, bytes) in &seeds {
+            for (name, bytes) in &generated_seeds {
                 fs::write(corpus_dir(target).join(name), bytes).expect("a file");
             }
         }
@@ -54,7 +55,7 @@ fn stored_seeds_match_the_generated_ones() {
         stored_seeds.retain(|name, _| !name.starts_with(REGRESSION_PREFIX));
         let name = target.name;
         assert!(
-            stored_seeds == seeds,
+            stored_seeds == generated_seeds,
             "corpus/{name}: UPDATE_GOLDEN=1 cargo test -p paxos-fuzz writes it again; check the difference"
         );
     }
@@ -74,13 +75,10 @@ fn no_input_violates_a_property_or_a_memory_limit() {
             let allocations = measure(|| result = try_input(target, &input));
 
             assert_eq!(result, Ok(()), "{} of {}", target.name, input.escape_ascii());
+
             let peak_bytes = allocations.bytes_max;
-            assert!(
-                peak_bytes <= target.max_memory_bytes as u64,
-                "{} holds {peak_bytes} bytes for {}",
-                target.name,
-                input.escape_ascii()
-            );
+            let is_within_limit = peak_bytes <= target.max_memory_bytes as u64;
+            assert!(is_within_limit, "{} holds {peak_bytes} bytes for {}", target.name, input.escape_ascii());
         }
     }
 }
@@ -89,7 +87,9 @@ fn no_input_violates_a_property_or_a_memory_limit() {
 fn targets_are_found_by_name_and_the_mutator_is_deterministic() {
     assert!(Target::named("no such target").is_none());
     assert_eq!(try_input(&Target::named("script").expect("a target"), b"\xff\xfe"), Ok(()));
-    assert_eq!(Mutator::new(7, 100).next(&[vec![1, 2, 3]]), Mutator::new(7, 100).next(&[vec![1, 2, 3]]));
+
+    let first_mutation = || Mutator::new(7, 100).next(&[vec![1, 2, 3]]);
+    assert_eq!(first_mutation(), first_mutation());
 }
 
 const MUTATIONS_PER_TARGET: usize = 2_000;

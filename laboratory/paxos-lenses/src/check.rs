@@ -1,8 +1,8 @@
 //! `paxos check`: runs the model checker, which explores every possible run of a protocol within the given bounds.
 //!
 //! This file translates the flags into bounds for the single-decree protocols and the logs, and `epaxos.rs` does the
-//! same for EPaxos. `exhaustive.rs` runs the search and prints the verdict. `known_results.rs` contains the predefined
-//! searches.
+//! same for EPaxos. With `--mutant`, the search runs a version of the protocol with a deliberate bug. `exhaustive.rs`
+//! runs the search and prints the verdict. `known_results.rs` contains the predefined searches.
 
 use std::process::ExitCode;
 
@@ -26,7 +26,6 @@ mod known_results;
 use exhaustive::ExhaustiveSearch;
 use known_results::{check_claims, check_lamport, check_members};
 
-/// Runs the search that the subcommand selects.
 pub(crate) fn run(check: &Check) -> anyhow::Result<ExitCode> {
     match &check.what {
         CheckCommand::Basic(basic) => check_single_decree(basic, "basic"),
@@ -53,23 +52,22 @@ fn check_single_decree(flags: &Basic, protocol: &'static str) -> anyhow::Result<
 
     let search_options = &flags.search;
     let mutant = mutant_from_flag(flags.mutant);
-    visit(
-        protocol,
-        mutant,
-        &Options::default(),
-        ExhaustiveSearch { search_options, protocol, mutant, json_fields, setting, bounds, start_script: None },
-    )
+    let search =
+        ExhaustiveSearch { search_options, protocol, mutant, json_fields, setting, bounds, start_script: None };
+    visit(protocol, mutant, &Options::default(), search)
 }
 
 /// Checks a replicated log. Each of the first `flags.leaders` nodes campaigns and proposes its own commands.
 fn check_log(flags: &Multi, protocol: &'static str) -> anyhow::Result<ExitCode> {
     let setting = flags.setting(protocol).map_err(anyhow::Error::msg)?;
 
-    let requests_of_node = |id: u8| {
-        let proposal = move |number| (NodeId(id), multi::Request::Propose(format!("{id}.{number}")));
-        [(NodeId(id), multi::Request::Campaign)].into_iter().chain((1..=flags.commands).map(proposal))
-    };
-    let requests: Vec<_> = (1..=flags.leaders).flat_map(requests_of_node).collect();
+    let mut requests = Vec::new();
+    for id in 1..=flags.leaders {
+        requests.push((NodeId(id), multi::Request::Campaign));
+        for number in 1..=flags.commands {
+            requests.push((NodeId(id), multi::Request::Propose(format!("{id}.{number}"))));
+        }
+    }
     let bounds = Bounds { fires: flags.timeouts.into(), losses: flags.losses.into(), ..Bounds::requests(requests) };
 
     let json_fields = json!({
@@ -79,10 +77,7 @@ fn check_log(flags: &Multi, protocol: &'static str) -> anyhow::Result<ExitCode> 
 
     let search_options = &flags.search;
     let mutant = mutant_from_flag(flags.mutant);
-    visit(
-        protocol,
-        mutant,
-        &Options::default(),
-        ExhaustiveSearch { search_options, protocol, mutant, json_fields, setting, bounds, start_script: None },
-    )
+    let search =
+        ExhaustiveSearch { search_options, protocol, mutant, json_fields, setting, bounds, start_script: None };
+    visit(protocol, mutant, &Options::default(), search)
 }

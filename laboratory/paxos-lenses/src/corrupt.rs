@@ -45,28 +45,31 @@ type Case = (&'static str, &'static str, &'static str);
 /// One damaged copy of a store to open.
 struct Attempt {
     case: Case,
-    /// Whether the store is allowed to lose records at the end of its log.
-    may_be_shorter: bool,
+    /// Whether the store may lose records at the end of its log, because a crash could have caused this damage.
+    may_lose_tail: bool,
     files: StoreFiles,
 }
 
 /// Opens every damaged copy of both sample stores, and prints a table of the outcomes and a verdict.
 pub(crate) fn run(flags: &Corrupt) -> anyhow::Result<ExitCode> {
     let stop = stop_on_interrupt()?;
-    let mut rows = BTreeMap::<Case, OutcomeCounts>::new();
+    let mut counts_by_case = BTreeMap::<Case, OutcomeCounts>::new();
     let mut failures = Vec::new();
     let directory = TempDir::with_prefix("paxos-corrupt-").context("cannot create a temporary directory")?;
 
     for sample in sample_stores().context("cannot create a store to corrupt")? {
         let attempts = generate_attempts(&sample, usize::from(flags.every));
         let bar = bar("corrupting", "cases", attempts.len() as u64, flags.json);
-        for Attempt { case, may_be_shorter, files } in
-            attempts.into_iter().take_while(|_| !stop.load(Ordering::Relaxed))
-        {
+        for Attempt { case, may_lose_tail, files } in attempts {
+            if stop.load(Ordering::Relaxed) {
+                break;
+            }
+
             let (outcome, details) = open_and_classify(directory.path(), &files, &sample.records)?;
-            let row = rows.entry(case).or_insert_with(|| OUTCOMES.map(|outcome| (outcome, 0)).into());
-            *row.entry(outcome).or_default() += 1;
-            if outcome == "wrong" || (outcome == "shorter" && !may_be_shorter) {
+            let counts = counts_by_case.entry(case).or_insert_with(|| OUTCOMES.map(|outcome| (outcome, 0)).into());
+            *counts.entry(outcome).or_default() += 1;
+
+            if outcome == "wrong" || (outcome == "shorter" && !may_lose_tail) {
                 let (store, region, damage) = case;
                 failures.push(format!("{store}, {}, {}: {details}", label(region), label(damage)));
             }
@@ -75,24 +78,27 @@ pub(crate) fn run(flags: &Corrupt) -> anyhow::Result<ExitCode> {
         bar.finish_and_clear();
     }
 
-    let (verdict, explanation, exit_code) = match (failures.is_empty(), stop.load(Ordering::Relaxed)) {
-        (false, _) => ("VIOLATED", "the store mishandled at least one case", 1),
-        (true, true) => ("stopped", "no failure was found before the interruption", UNDECIDED),
-        (true, false) => ("held", "all checks passed", 0),
+    let was_interrupted = stop.load(Ordering::Relaxed);
+    let (verdict, explanation, exit_code) = if !failures.is_empty() {
+        ("VIOLATED", "the store mishandled at least one case", 1)
+    } else if was_interrupted {
+        ("stopped", "no failure was found before the interruption", UNDECIDED)
+    } else {
+        ("held", "all checks passed", 0)
     };
 
     if flags.json {
-        let json_rows = rows.iter().map(|((store, region, damage), row)| {
-            let mut fields = json!(row);
+        let json_rows = counts_by_case.iter().map(|((store, region, damage), counts)| {
+            let mut fields = json!(counts);
             fields["store"] = (*store).into();
             fields["region"] = (*region).into();
             fields["damage"] = (*damage).into();
-            fields["tried"] = row.values().sum::<u64>().into();
+            fields["tried"] = counts.values().sum::<u64>().into();
             fields
         });
         say(json!({ "verdict": verdict, "rows": json_rows.collect::<Vec<_>>(), "bad": failures }));
     } else {
-        print_table(&rows);
+        print_table(&counts_by_case);
         for failure in failures.iter().take(MAX_PRINTED_FAILURES) {
             say(failure);
         }
@@ -128,10 +134,13 @@ fn open_and_classify(
                 *name == "lock" || fs::read(directory.join(name)).is_ok_and(|contents| contents == *bytes)
             });
             let mentions_log = message.contains(&directory.join("wal").display().to_string());
-            let outcome = match (is_untouched && mentions_log, message.contains(" at byte ")) {
-                (true, true) => "place",
-                (true, false) => "file",
-                (false, _) => "wrong",
+
+            let outcome = if !is_untouched || !mentions_log {
+                "wrong"
+            } else if message.contains(" at byte ") {
+                "place"
+            } else {
+                "file"
             };
             (outcome, message)
         }
@@ -162,86 +171,94 @@ fn sample_stores() -> anyhow::Result<[SampleStore; 2]> {
     let records =
         ["promised b1.1", "", "accepted b1.1 blue", "accepted b1.1 \0\0\0\0", "promised b2.3", "accepted b2.3 x"];
     let records = records.map(str::to_owned);
+
     append_and_close(open()?, &records[..4])?;
     let outdated_log = fs::read(&wal)?;
     let store = open()?;
     let saved_length = usize::try_from(store.len_bytes())?;
     append_and_close(store, &records[4..])?;
-    let appended =
+    let appended_sample =
         SampleStore { name: "appended", files: read_files()?, records: records.to_vec(), saved_length, outdated_log };
 
-    let outdated_log = appended.files["wal"].clone();
+    let outdated_log = appended_sample.files["wal"].clone();
     let mut store = open()?;
-    let checkpointed = records[4..].to_vec();
-    let appended_later = ["accepted b2.3 y".to_owned()];
-    store.checkpoint(checkpointed.clone())?;
+    let checkpoint_records = records[4..].to_vec();
+    let later_records = ["accepted b2.3 y".to_owned()];
+    store.checkpoint(checkpoint_records.clone())?;
     let saved_length = usize::try_from(store.len_bytes())?;
-    append_and_close(store, &appended_later)?;
-    let checkpoint = SampleStore {
+    append_and_close(store, &later_records)?;
+    let checkpoint_sample = SampleStore {
         name: "checkpoint",
         files: read_files()?,
-        records: [checkpointed, appended_later.to_vec()].concat(),
+        records: [checkpoint_records, later_records.to_vec()].concat(),
         saved_length,
         outdated_log,
     };
-    Ok([appended, checkpoint])
+
+    Ok([appended_sample, checkpoint_sample])
 }
 
 /// Generates all the damaged copies of `sample`, damaging every `stride`-th byte.
 fn generate_attempts(sample: &SampleStore, stride: usize) -> Vec<Attempt> {
     let mut attempts = Vec::new();
     // Adds a copy of the store in which one file is replaced with `bytes`, or deleted if `bytes` is `None`.
-    // `may_be_shorter` is true only if the end of the log is truncated or zeroed as a crash could have left it.
-    let mut add = |region, damage, may_be_shorter, file_name, bytes: Option<Vec<u8>>| {
+    let mut push_attempt = |region, damage, may_lose_tail, file_name, bytes: Option<Vec<u8>>| {
         let mut files = sample.files.clone();
         files.remove(file_name);
         files.extend(bytes.map(|bytes| (file_name, bytes)));
-        attempts.push(Attempt { case: (sample.name, region, damage), may_be_shorter, files });
+        attempts.push(Attempt { case: (sample.name, region, damage), may_lose_tail, files });
     };
+
     let wal = &sample.files["wal"];
     let lock = &sample.files["lock"];
 
     // Change a single byte of either file.
     for (region, range) in log_regions(wal) {
         for (damage, bytes) in single_byte_corruptions(wal, range.step_by(stride)) {
-            add(region, damage, false, "wal", Some(bytes));
+            push_attempt(region, damage, NO_LOSS, "wal", Some(bytes));
         }
     }
     for (damage, bytes) in single_byte_corruptions(lock, (0..lock.len()).step_by(stride)) {
-        add("lock", damage, false, "lock", Some(bytes));
+        push_attempt("lock", damage, NO_LOSS, "lock", Some(bytes));
     }
 
     // Truncate the log at each position, or overwrite its tail with zeros.
     let classify_truncation = |position: usize| {
-        if position < sample.saved_length { (false, "log, noted") } else { (true, "log, since then") }
+        if position < sample.saved_length { (NO_LOSS, "log, noted") } else { (MAY_LOSE_TAIL, "log, since then") }
     };
     for end in (0..wal.len()).step_by(stride) {
-        let (may_be_shorter, region) = classify_truncation(end);
-        add(region, "cut short", may_be_shorter, "wal", Some(wal[..end].to_vec()));
+        let (may_lose_tail, region) = classify_truncation(end);
+        push_attempt(region, "cut short", may_lose_tail, "wal", Some(wal[..end].to_vec()));
+
         let zeroed: Vec<u8> = wal[..end].iter().copied().chain(wal[end..].iter().map(|_| 0)).collect();
         if let Some(first_change) = wal.iter().zip(&zeroed).position(|(original, damaged)| original != damaged) {
-            let (may_be_shorter, region) = classify_truncation(first_change);
-            add(region, "zeros to the end", may_be_shorter, "wal", Some(zeroed));
+            let (may_lose_tail, region) = classify_truncation(first_change);
+            push_attempt(region, "zeros to the end", may_lose_tail, "wal", Some(zeroed));
         }
+
         // A crash during a checkpoint can leave a partial new log next to the old one. The store must ignore it.
-        add("wal.new", "left by a crash", false, "wal.new", Some(wal[..end].to_vec()));
+        push_attempt("wal.new", "left by a crash", NO_LOSS, "wal.new", Some(wal[..end].to_vec()));
     }
 
     // Append extra bytes to the log.
     for length in (1..=64).step_by(stride) {
-        add("log", "zeros behind it", false, "wal", Some([wal.clone(), vec![0; length]].concat()));
-        add("log", "garbage behind it", false, "wal", Some([wal.clone(), vec![0xa5; length]].concat()));
+        push_attempt("log", "zeros behind it", NO_LOSS, "wal", Some([wal.clone(), vec![0; length]].concat()));
+        push_attempt("log", "garbage behind it", NO_LOSS, "wal", Some([wal.clone(), vec![0xa5; length]].concat()));
     }
 
     // Replace or delete a whole file, or truncate the lock file.
-    add("log", "an older copy", false, "wal", Some(sample.outdated_log.clone()));
-    add("log", "gone", false, "wal", None);
-    add("lock", "gone", false, "lock", None);
+    push_attempt("log", "an older copy", NO_LOSS, "wal", Some(sample.outdated_log.clone()));
+    push_attempt("log", "gone", NO_LOSS, "wal", None);
+    push_attempt("lock", "gone", NO_LOSS, "lock", None);
     for end in (0..lock.len()).step_by(stride) {
-        add("lock", "cut short", false, "lock", Some(lock[..end].to_vec()));
+        push_attempt("lock", "cut short", NO_LOSS, "lock", Some(lock[..end].to_vec()));
     }
     attempts
 }
+
+// Names for the values of `Attempt::may_lose_tail`.
+const NO_LOSS: bool = false;
+const MAY_LOSE_TAIL: bool = true;
 
 /// Returns copies of `bytes` that each differ at one of `positions`, where either one bit is flipped or the byte is set
 /// to 0x00 or 0xff. Each copy is paired with the name of its damage.
@@ -249,9 +266,8 @@ fn single_byte_corruptions(bytes: &[u8], positions: impl Iterator<Item = usize>)
     let mut copies = Vec::new();
     for position in positions {
         let bit_flips = (0..8).map(|bit| ("one bit", bytes[position] ^ (1 << bit)));
-        for (damage, byte) in
-            bit_flips.chain([("0x00", 0), ("0xff", 0xff)]).filter(|(_, byte)| *byte != bytes[position])
-        {
+        let overwrites = [("0x00", 0), ("0xff", 0xff)];
+        for (damage, byte) in bit_flips.chain(overwrites).filter(|(_, byte)| *byte != bytes[position]) {
             let mut damaged = bytes.to_vec();
             damaged[position] = byte;
             copies.push((damage, damaged));
@@ -264,9 +280,10 @@ fn single_byte_corruptions(bytes: &[u8], positions: impl Iterator<Item = usize>)
 fn log_regions(wal: &[u8]) -> Vec<(&'static str, Range<usize>)> {
     let mut regions = vec![("file header", 0..FILE_HEADER_BYTES)];
     let mut offset = FILE_HEADER_BYTES;
+
     // A record's header starts with the length of its payload, as a little-endian `u32`.
-    while let Some(length) = wal.get(offset..offset + 4).and_then(|bytes| bytes.try_into().ok()).map(u32::from_le_bytes)
-    {
+    while let Some(length_bytes) = wal.get(offset..).and_then(<[u8]>::first_chunk) {
+        let length = u32::from_le_bytes(*length_bytes);
         let payload_start = offset + RECORD_HEADER_BYTES;
         regions.push(("record header", offset..payload_start));
         offset = payload_start + length as usize;
@@ -275,7 +292,7 @@ fn log_regions(wal: &[u8]) -> Vec<(&'static str, Range<usize>)> {
     regions
 }
 
-fn print_table(rows: &BTreeMap<Case, OutcomeCounts>) {
+fn print_table(counts_by_case: &BTreeMap<Case, OutcomeCounts>) {
     let print_row = |(store, region, damage): Case, tried: &str, [exact, place, file, shorter, wrong]: [String; 5]| {
         say(format!(
             "{store:<12}{region:<27}{damage:<19}{tried:>7}{exact:>7}{place:>7}{file:>6}{shorter:>9}{wrong:>7}"
@@ -283,12 +300,10 @@ fn print_table(rows: &BTreeMap<Case, OutcomeCounts>) {
     };
 
     print_row(("store", "where", "damage"), "tried", OUTCOMES.map(str::to_owned));
-    for (&(store, region, damage), row) in rows {
-        print_row(
-            (store, label(region), label(damage)),
-            &row.values().sum::<u64>().to_string(),
-            OUTCOMES.map(|outcome| row[outcome].to_string()),
-        );
+    for (&(store, region, damage), counts) in counts_by_case {
+        let tried = counts.values().sum::<u64>().to_string();
+        let cells = OUTCOMES.map(|outcome| counts[outcome].to_string());
+        print_row((store, label(region), label(damage)), &tried, cells);
     }
     say(LEGEND);
 }

@@ -28,8 +28,8 @@ use crate::reporting::run_until_failure;
 pub(crate) fn run(flags: &Fuzz) -> anyhow::Result<ExitCode> {
     if flags.list {
         for target in &Target::ALL {
-            let Target { name, description: about, .. } = target;
-            tell(flags.json, &json!({"target": name, "about": about}), format!("{name:<12} {about}"));
+            let Target { name, description, .. } = target;
+            tell(flags.json, &json!({"target": name, "about": description}), format!("{name:<12} {description}"));
         }
         return Ok(ExitCode::SUCCESS);
     }
@@ -68,8 +68,7 @@ fn fuzz_target(flags: &Fuzz, target: &Target, stop: &Arc<AtomicBool>) -> anyhow:
         styled_bar("{prefix:12} {bar:30} {pos}/{len} s, {msg}", flags.seconds, flags.json).with_prefix(target.name);
 
     let result = fuzz(target, flags.seed, |progress| {
-        // Update the progress bar only occasionally.
-        if progress.executions.is_multiple_of(256) {
+        if progress.executions.is_multiple_of(INPUTS_PER_BAR_UPDATE) {
             bar.set_position(progress.elapsed.as_secs());
             let inputs = grouped(progress.executions as usize);
             let rate = progress.per_second();
@@ -81,7 +80,10 @@ fn fuzz_target(flags: &Fuzz, target: &Target, stop: &Arc<AtomicBool>) -> anyhow:
 
     let progress = match result {
         Ok(progress) => progress,
-        Err(crash) => return report_failure(flags, target, &crash).map(|()| 1),
+        Err(crash) => {
+            report_failure(flags, target, &crash)?;
+            return Ok(1);
+        }
     };
 
     let Progress { executions, elapsed } = progress;
@@ -96,11 +98,13 @@ fn fuzz_target(flags: &Fuzz, target: &Target, stop: &Arc<AtomicBool>) -> anyhow:
 
     let inputs = counted(grouped(executions as usize), "input");
     let stop_note = if stopped_early { ", stopped early" } else { "" };
-    let rate = grouped(rate.round() as usize);
-    let text = format!("{name:<12} held for {inputs} in {seconds:.1} s ({rate} per second){stop_note}");
+    let rate_text = grouped(rate.round() as usize);
+    let text = format!("{name:<12} held for {inputs} in {seconds:.1} s ({rate_text} per second){stop_note}");
     tell(flags.json, &fields, text);
     Ok(if stopped_early { UNDECIDED } else { 0 })
 }
+
+const INPUTS_PER_BAR_UPDATE: u64 = 256;
 
 /// Saves the failing input, and prints the failure with a command that reproduces it.
 fn report_failure(flags: &Fuzz, target: &Target, Crash { input, message: failure }: &Crash) -> anyhow::Result<()> {
@@ -115,15 +119,13 @@ fn report_failure(flags: &Fuzz, target: &Target, Crash { input, message: failure
         "target": target.name, "seed": flags.seed, "held": false, "failure": failure, "input": path.to_string(),
         "repeat": reproduce_command,
     });
-    let target = target.name;
-    tell(
-        flags.json,
-        &fields,
-        format!(
-            "{target} failed: {failure}\nsaved the failing input to {path}\n\
-             to reproduce the failure: {reproduce_command}"
-        ),
+
+    let name = target.name;
+    let text = format!(
+        "{name} failed: {failure}\nsaved the failing input to {path}\n\
+         to reproduce the failure: {reproduce_command}"
     );
+    tell(flags.json, &fields, text);
     Ok(())
 }
 
@@ -183,9 +185,9 @@ mod tests {
 
     #[test]
     fn arguments_are_quoted_for_the_shell() {
-        for (argument, expected) in
-            [("./crash-frames-1", "./crash-frames-1"), ("a b", "'a b'"), ("it's", r"'it'\''s'"), ("$x", "'$x'")]
-        {
+        let cases =
+            [("./crash-frames-1", "./crash-frames-1"), ("a b", "'a b'"), ("it's", r"'it'\''s'"), ("$x", "'$x'")];
+        for (argument, expected) in cases {
             assert_eq!(quoted(argument), expected);
         }
     }

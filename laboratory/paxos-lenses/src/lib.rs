@@ -1,5 +1,6 @@
-//! The commands of the laboratory, the part of this project that tests and compares the protocols. Most commands are
-//! implemented in a module here, with their flags in the module of the same name in `paxos_quick::flags`.
+//! The commands of the laboratory, the part of this project that tests and compares the protocols. Each command is a
+//! *lens*, one way of examining a protocol. Most are implemented in a module here, with their flags in the module of
+//! the same name in `paxos_quick::flags`.
 //!
 //! Read the source in this order:
 //!
@@ -57,53 +58,54 @@ mod tests {
 
     use paxos_mutants::Mutant;
 
-    /// `paxos-quick` is built without the laboratory, so it validates the names of mutants, claims, scenarios and so on
-    /// against `names.txt`. This test checks that the file is up to date.
+    /// `paxos-quick` is built without the laboratory, so it validates the names of mutants, claims (predefined model
+    /// checker searches), scenarios and so on against `names.txt`. This test checks that the file is up to date.
     #[test]
     fn names_file_lists_every_laboratory_name() {
-        let mut names = String::new();
+        let mut expected_names = String::new();
 
         for mutant in Mutant::all() {
-            let _ = writeln!(names, "mutant {mutant} {}", mutant.protocol());
+            let _ = writeln!(expected_names, "mutant {mutant} {}", mutant.protocol());
         }
         // `undone` marks a mutant that only a sweep detects.
         for mutant in paxos_sweep::SweepMutant::ALL {
-            let _ = writeln!(names, "undone {mutant} {}", mutant.protocol());
+            let _ = writeln!(expected_names, "undone {mutant} {}", mutant.protocol());
         }
         for feature in paxos_sweep::Feature::ALL {
-            let _ = writeln!(names, "feature {feature}");
+            let _ = writeln!(expected_names, "feature {feature}");
         }
         for claim in paxos_models::claims::all() {
-            let _ = writeln!(names, "claim {}", claim.name);
+            let _ = writeln!(expected_names, "claim {}", claim.name);
         }
 
         for scenario in paxos_bench::scenarios() {
             let suffix = if scenario.for_real { " measured" } else { "" };
-            let _ = writeln!(names, "scenario {}{suffix}", scenario.name);
+            let _ = writeln!(expected_names, "scenario {}{suffix}", scenario.name);
             for figure in scenario.figures() {
-                let _ = writeln!(names, "figure {figure}{suffix}");
+                let _ = writeln!(expected_names, "figure {figure}{suffix}");
             }
         }
 
         for contender in paxos_bench::contenders() {
-            let _ = writeln!(names, "protocol {}", contender.name);
+            let _ = writeln!(expected_names, "protocol {}", contender.name);
         }
         // These protocols are either deliberately broken or specific to one scenario, so error messages don't list
         // them.
         for name in "forgetful hasty stubborn raft-2014 flexible-1 flexible-3 flexible-4 flexible-5".split(' ') {
             assert!(paxos_bench::contender(name).is_some());
-            let _ = writeln!(names, "protocol {name} unlisted");
+            let _ = writeln!(expected_names, "protocol {name} unlisted");
         }
 
         for target in &paxos_fuzz::Target::ALL {
-            let _ = writeln!(names, "target {}", target.name);
+            let _ = writeln!(expected_names, "target {}", target.name);
         }
 
         let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../../crates/paxos-quick/src/flags/names.txt");
         if env::var_os("UPDATE_GOLDEN").is_some() {
-            fs::write(file, &names).unwrap();
+            fs::write(file, &expected_names).unwrap();
         }
+
         let saved_names = fs::read_to_string(file).unwrap();
-        assert!(saved_names == names, "{file} is old: UPDATE_GOLDEN=1 cargo test -p paxos-lenses writes it");
+        assert!(saved_names == expected_names, "{file} is old: UPDATE_GOLDEN=1 cargo test -p paxos-lenses writes it");
     }
 }

@@ -33,7 +33,7 @@ use paxos_play::mutants::mutant_from_flag;
 mod cluster;
 mod drive;
 
-/// Runs one node, or a whole test cluster if `--drive` is given.
+/// Runs one node, or a whole test cluster if `--drive` is given. `--mutant` gives the nodes a deliberate bug.
 pub(crate) fn run(flags: &Maelstrom) -> anyhow::Result<ExitCode> {
     if flags.drive {
         return run_seeds(flags);
@@ -43,6 +43,7 @@ pub(crate) fn run(flags: &Maelstrom) -> anyhow::Result<ExitCode> {
         return Ok(args::usage(error));
     }
 
+    // A temporary directory is deleted on drop, so it must stay in scope while the node runs.
     let temporary_directory = if flags.dir.is_none() { Some(create_temporary_directory()?) } else { None };
     let directory = flags
         .dir
@@ -83,42 +84,31 @@ fn run_seed(flags: &Maelstrom, seed: u64, stop: &AtomicBool) -> anyhow::Result<u
         save_history(&results.history, file)?;
     }
 
-    let (mut verdict, mut exit_code) = match judge(&results.history)? {
-        Verdict::Linearizable { calls, keys } => {
-            (format!("linearizable: {} on {}", plural(calls, "operation"), plural(keys, "key")), 0)
-        }
-        Verdict::NotLinearizable(violation) => (violation.to_string(), 1),
-        Verdict::Undecided { key } => {
-            (format!("undecided: key {key:?} has too many concurrent operations to check"), UNDECIDED)
-        }
-    };
-    if !results.errors.is_empty() {
-        let errors = results.errors.iter().take(MAX_PRINTED_ERRORS).cloned().collect::<Vec<_>>().join("; ");
-        verdict = format!("{verdict}; but there were errors: {errors}");
-        exit_code = 1;
-    }
+    let (verdict, exit_code) = check_results(&results)?;
     let kept_directory = (exit_code != 0).then(|| directory.keep());
 
     let count_calls = |predicate: fn(&Call) -> bool| results.history.iter().filter(|call| predicate(call)).count();
-    let unknown = count_calls(|call| call.end == End::Unknown);
-    let completed = count_calls(|call| matches!(call.end, End::Returned(_)));
-    let reads = count_calls(|call| matches!((&call.end, &call.action), (End::Returned(_), Action::Get { .. })));
-    let writes = completed - reads;
+    let unknown_count = count_calls(|call| call.end == End::Unknown);
+    let completed_count = count_calls(|call| matches!(call.end, End::Returned(_)));
+    let read_count = count_calls(|call| matches!((&call.end, &call.action), (End::Returned(_), Action::Get { .. })));
+    let write_count = completed_count - read_count;
+
     let stopped_early = stop.load(Relaxed);
     let cluster::FaultCounts { kills, partitions, lost, duplicated } = results.faults;
     let fields = json!({
-        "seed": seed, "holds": exit_code == 0, "verdict": verdict, "calls": results.history.len(), "reads": reads,
-        "writes": writes, "unknown": unknown, "kills": kills, "cuts": partitions, "lost": lost, "repeated": duplicated,
+        "seed": seed, "holds": exit_code == 0, "verdict": verdict, "calls": results.history.len(),
+        "reads": read_count, "writes": write_count, "unknown": unknown_count,
+        "kills": kills, "cuts": partitions, "lost": lost, "repeated": duplicated,
         "stopped": stopped_early, "kept": kept_directory.as_ref().map(|path| path.display().to_string()),
     });
 
     let stop_note = if stopped_early { ", stopped early" } else { "" };
-    let reads = plural(reads, "read");
-    let writes = plural(writes, "write");
-    let unknown = plural(unknown, "operation");
-    let kills = plural(kills, "node");
-    let partitions = plural(partitions, "partition");
-    let lost = plural(lost, "message");
+    let reads = format_count(read_count, "read");
+    let writes = format_count(write_count, "write");
+    let unknown = format_count(unknown_count, "operation");
+    let kills = format_count(kills, "node");
+    let partitions = format_count(partitions, "partition");
+    let lost = format_count(lost, "message");
     let duplicated = grouped(duplicated);
     let text = format!(
         "Seed {seed}{stop_note}: {verdict}.\n  {reads} and {writes} completed, {unknown} with an unknown outcome.\n  \
@@ -143,8 +133,27 @@ fn run_seed(flags: &Maelstrom, seed: u64, stop: &AtomicBool) -> anyhow::Result<u
     Ok(if exit_code == 0 && stopped_early { UNDECIDED } else { exit_code })
 }
 
+/// Returns the verdict on a run and its exit code. A run passes if its history is linearizable and it had no errors.
+fn check_results(results: &drive::RunResults) -> anyhow::Result<(String, u8)> {
+    let (verdict, exit_code) = match judge(&results.history)? {
+        Verdict::Linearizable { calls, keys } => {
+            (format!("linearizable: {} on {}", format_count(calls, "operation"), format_count(keys, "key")), 0)
+        }
+        Verdict::NotLinearizable(violation) => (violation.to_string(), 1),
+        Verdict::Undecided { key } => {
+            (format!("undecided: key {key:?} has too many concurrent operations to check"), UNDECIDED)
+        }
+    };
+    if results.errors.is_empty() {
+        return Ok((verdict, exit_code));
+    }
+
+    let errors = results.errors.iter().take(MAX_PRINTED_ERRORS).cloned().collect::<Vec<_>>().join("; ");
+    Ok((format!("{verdict}; but there were errors: {errors}"), 1))
+}
+
 /// Formats a count with its noun, such as `1 operation` or `2,000 operations`.
-fn plural(count: usize, noun: &str) -> String {
+fn format_count(count: usize, noun: &str) -> String {
     counted(grouped(count), noun)
 }
 

@@ -1,5 +1,5 @@
-//! Output code that several commands share. It shows a search's progress, writes result files, and saves a failing run
-//! as a *script*, a text file that lists the run's steps so that it can be replayed.
+//! Helpers that several commands share. They show a model checker search's progress, write result files, combine exit
+//! codes, and save a failing run as a *script*, a text file that lists the run's steps so that it can be replayed.
 
 use std::{
     fs::{self, File},
@@ -58,18 +58,18 @@ pub(crate) struct ResultFile {
 
 impl ResultFile {
     pub(crate) fn create(path: &Path) -> io::Result<Self> {
-        let file = File::create(path).map_err(cannot_write(path))?;
+        let file = File::create(path).map_err(add_path_to_error(path))?;
         Ok(Self { writer: BufWriter::new(file), path: path.to_owned() })
     }
 }
 
 impl Write for ResultFile {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.writer.write(bytes).map_err(cannot_write(&self.path))
+        self.writer.write(bytes).map_err(add_path_to_error(&self.path))
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.writer.flush().map_err(cannot_write(&self.path))
+        self.writer.flush().map_err(add_path_to_error(&self.path))
     }
 }
 
@@ -78,20 +78,26 @@ impl Write for ResultFile {
 pub(crate) fn check_directories(files: &[Option<&Path>]) -> io::Result<()> {
     for file in files.iter().flatten() {
         let directory = file.parent().filter(|directory| !directory.as_os_str().is_empty());
-        fs::metadata(directory.unwrap_or(Path::new("."))).map_err(cannot_write(file))?;
+        fs::metadata(directory.unwrap_or(Path::new("."))).map_err(add_path_to_error(file))?;
     }
     Ok(())
 }
 
 /// Returns a function that adds `path` to an I/O error's message.
-fn cannot_write(path: &Path) -> impl Fn(io::Error) -> io::Error {
+fn add_path_to_error(path: &Path) -> impl Fn(io::Error) -> io::Error {
     move |error| io::Error::new(error.kind(), format!("cannot write {}: {error}", path.display()))
 }
 
 /// Returns the first error or non-zero exit code of a series of runs, or success if there is none. If the iterator is
 /// lazy, the runs after the failure never start.
-pub(crate) fn run_until_failure(mut exit_codes: impl Iterator<Item = anyhow::Result<u8>>) -> anyhow::Result<ExitCode> {
-    exit_codes.find(|code| !matches!(code, Ok(0))).unwrap_or(Ok(0)).map(ExitCode::from)
+pub(crate) fn run_until_failure(exit_codes: impl Iterator<Item = anyhow::Result<u8>>) -> anyhow::Result<ExitCode> {
+    for result in exit_codes {
+        let exit_code = result?;
+        if exit_code != 0 {
+            return Ok(ExitCode::from(exit_code));
+        }
+    }
+    Ok(ExitCode::SUCCESS)
 }
 
 /// Describes a search's memory use: the size of its states, the resident size of the process if the system reports it,
@@ -103,7 +109,8 @@ pub(crate) fn format_memory(progress: &Progress) -> String {
     format!("{} MiB in memory{resident}{on_disk}", progress.bytes.div_ceil(1 << 20))
 }
 
-/// Formats the run that `path` takes from `world` as a script, with each command annotated with its effects.
+/// Formats a run as a script, with each command annotated with its effects. The run starts in the simulated cluster
+/// `world` and makes the choices in `path`.
 pub(crate) fn annotated_script<P: Scriptable>(
     header: &Header,
     description: &str,
@@ -124,7 +131,7 @@ pub(crate) fn save_counterexample(
     json: bool,
 ) -> anyhow::Result<()> {
     let saved_path = match file {
-        Some(file) => fs::write(file, script).map(|()| file.to_owned()).map_err(cannot_write(file))?,
+        Some(file) => fs::write(file, script).map(|()| file.to_owned()).map_err(add_path_to_error(file))?,
         None if json => return Ok(()),
         None => match save_without_overwriting(default_name, script) {
             Ok(path) => path,
@@ -146,6 +153,7 @@ pub(crate) fn save_counterexample(
 /// overwritten: the next free name is used instead, such as `M2-2.script`.
 fn save_without_overwriting(name: &str, text: &str) -> io::Result<PathBuf> {
     let (stem, extension) = name.rsplit_once('.').unwrap_or((name, "script"));
+
     let mut number = 1;
     loop {
         let path = if number == 1 { name.to_owned() } else { format!("{stem}-{number}.{extension}") };
@@ -160,6 +168,7 @@ fn save_without_overwriting(name: &str, text: &str) -> io::Result<PathBuf> {
 
 /// Prints the command that opens the saved script in the browser, or the reason why the browser can't show it.
 pub(crate) fn print_play_hint(script: &str, file: &str) {
+    // Load the script as the interactive page would, without applying any of its commands.
     match Replay::new(OFFER).show(script, Some(0), &[]) {
         Ok(_) => say(format_args!("to step through the saved run in the browser: {} play {}", called(), quoted(file))),
         Err(reason) => {

@@ -101,6 +101,7 @@ fn simulate_log(flags: &Log, protocol: Protocol) -> anyhow::Result<ExitCode> {
         let node = nodes[number as usize % nodes.len()];
         (node, multi::Request::Propose(format!("c{number}")))
     };
+
     let bounds = Bounds {
         ahead: 8,
         fires: 100_000,
@@ -116,10 +117,14 @@ fn simulate_log(flags: &Log, protocol: Protocol) -> anyhow::Result<ExitCode> {
 
     let max_steps = options.steps.unwrap_or(3_000) as usize;
     let log_options = paxos_multi::Options { window: flags.window, retain: 2 * flags.window };
+
     // A mutant sets its own options, so its header doesn't list any.
-    let header_options =
-        [("window", log_options.window), ("retain", log_options.retain)].map(|(name, value)| (name.to_owned(), value));
-    let header_options = if mutant.is_none() { header_options.into() } else { BTreeMap::new() };
+    let mut header_options = BTreeMap::new();
+    if mutant.is_none() {
+        header_options.insert("window".to_owned(), log_options.window);
+        header_options.insert("retain".to_owned(), log_options.retain);
+    }
+    // A log needs its timers to keep firing, for example to elect a leader.
     let new_scheduler = |seed| Random::new(seed).ticking();
 
     let simulation = Simulation {
@@ -154,24 +159,24 @@ fn simulate_epaxos(flags: &Epaxos) -> anyhow::Result<ExitCode> {
 impl Visitor<String> for Simulation<'_, paxos_epaxos::Request<Note>> {
     type Output = anyhow::Result<ExitCode>;
 
-    fn graph<P: Graph>(self, make: impl Make<P>) -> Self::Output {
-        self.run(make)
+    fn graph<P: Graph>(self, new_process: impl Make<P>) -> Self::Output {
+        self.run(new_process)
     }
 }
 
 impl Visitor<char> for Simulation<'_, single::Request<char>> {
     type Output = anyhow::Result<ExitCode>;
 
-    fn decision<P: Decision<char>>(self, make: impl Make<P>) -> Self::Output {
-        self.run(make)
+    fn decision<P: Decision<char>>(self, new_process: impl Make<P>) -> Self::Output {
+        self.run(new_process)
     }
 }
 
 impl Visitor<String> for Simulation<'_, multi::Request<String>> {
     type Output = anyhow::Result<ExitCode>;
 
-    fn log<P: paxos_catalogue::Log<String>>(self, make: impl Make<P>) -> Self::Output {
-        self.run(make)
+    fn log<P: paxos_catalogue::Log<String>>(self, new_process: impl Make<P>) -> Self::Output {
+        self.run(new_process)
     }
 }
 
@@ -192,6 +197,13 @@ struct Totals {
     cut_links: usize,
 }
 
+/// A run that violated an invariant.
+struct Failure {
+    seed: u64,
+    invariant: Invariant,
+    script: String,
+}
+
 impl Totals {
     /// Adds a run in which values were learned for `slots` slots.
     fn add_run(&mut self, tally: &Tally, slots: usize) {
@@ -210,17 +222,18 @@ impl Totals {
 
 impl<Q: Value + Display + FromStr<Err: Display>> Simulation<'_, Q> {
     /// Simulates consecutive seeds until one violates an invariant, then prints the results and saves any
-    /// counterexample. `make` creates each node's process.
-    fn run<P>(&self, make: impl Make<P>) -> anyhow::Result<ExitCode>
+    /// counterexample.
+    fn run<P>(&self, new_process: impl Make<P>) -> anyhow::Result<ExitCode>
     where
         P: Scriptable<Message: Serialize, Request = Q> + Hash,
     {
         let SimOptions { seed: first_seed, runs, nodes, json, ref trace, ref record, .. } = *self.options;
-        let new_world = || World::new(Setting::new(self.quorums), |id| make(id, self.quorums));
+        let new_world = || World::new(Setting::new(self.quorums), |id| new_process(id, self.quorums));
 
         reporting::check_directories(&[trace.as_deref(), record.as_deref()])?;
         let trace_file = trace.as_deref().map(ResultFile::create).transpose()?;
-        let mut trace = trace_file.map(|file| Trace::new(file, NodeSet::first(nodes)));
+        let mut trace_writer = trace_file.map(|file| Trace::new(file, NodeSet::first(nodes)));
+
         let mutant = self.mutant.map(|mutant| mutant.to_string());
         let options = self.header_options.clone();
         // Scripts and recorded runs start with this header.
@@ -232,32 +245,34 @@ impl<Q: Value + Display + FromStr<Err: Display>> Simulation<'_, Q> {
         let bar = progress::bar("simulating", "runs", runs, json);
         let mut totals = Totals::default();
         let mut failure = None;
-        for run in 0..runs {
-            let seed = first_seed + run;
+        for run_number in 0..runs {
+            let seed = first_seed + run_number;
             let mut world = new_world();
-            let mut path = Vec::new();
-            if let Some(trace) = &mut trace {
-                trace.begin(run);
+            let mut choices = Vec::new();
+            if let Some(trace_writer) = &mut trace_writer {
+                trace_writer.begin(run_number);
             }
+
             let mut watch = |happening: Happening<'_, P>| {
                 if let Some(recorder) = &mut recorder {
                     Watch::<P>::see(recorder, happening);
                 }
-                if let Some(trace) = &mut trace {
-                    trace.see(happening);
+                if let Some(trace_writer) = &mut trace_writer {
+                    trace_writer.see(happening);
                 }
             };
 
             let mut scheduler = (self.new_scheduler)(seed);
-            let tally = scheduler.run(&mut world, &self.bounds, &Invariant::ALL, self.max_steps, &mut path, &mut watch);
+            let tally =
+                scheduler.run(&mut world, &self.bounds, &Invariant::ALL, self.max_steps, &mut choices, &mut watch);
             totals.add_run(&tally, world.history().learned().len());
             bar.inc(1);
 
             if let Some(invariant) = tally.violated {
                 let header = Header { expect: Some(invariant), ..header };
                 let description = format!("The run with seed {seed} violates {invariant}.");
-                failure =
-                    Some((seed, invariant, reporting::annotated_script(&header, &description, &new_world(), &path)?));
+                let script = reporting::annotated_script(&header, &description, &new_world(), &choices)?;
+                failure = Some(Failure { seed, invariant, script });
                 break;
             }
             if stop.load(Ordering::Relaxed) {
@@ -267,24 +282,24 @@ impl<Q: Value + Display + FromStr<Err: Display>> Simulation<'_, Q> {
         bar.finish_and_clear();
 
         let exit_code = self.print_results(&totals, failure.as_ref());
-        if let Some((seed, _, script)) = failure {
+        if let Some(Failure { seed, script, .. }) = failure {
             let default_file_name = format!("{}-{seed}.script", self.protocol);
             reporting::save_counterexample(&script, self.options.save.as_deref(), &default_file_name, json)?;
         }
 
         recorder.map(Recorder::finish).transpose()?;
-        trace.map(Trace::finish).transpose()?;
+        trace_writer.map(Trace::finish).transpose()?;
         Ok(ExitCode::from(exit_code))
     }
 
-    /// Prints the results and returns the exit code. `failure` holds the seed, the violated invariant and the script of
-    /// a failed run.
-    fn print_results(&self, totals: &Totals, failure: Option<&(u64, Invariant, String)>) -> u8 {
+    /// Prints the results and returns the exit code.
+    fn print_results(&self, totals: &Totals, failure: Option<&Failure>) -> u8 {
         let Totals { runs, decided_runs, slots, steps, delivered, dropped, duplicated, timeouts, crashes, cut_links } =
             totals;
-        let SimOptions { seed, runs: requested_runs, json, .. } = *self.options;
+        let SimOptions { seed: first_seed, runs: requested_runs, json, .. } = *self.options;
+
         let (verdict, exit_code, summary) = match failure {
-            Some((seed, invariant, _)) => {
+            Some(Failure { seed, invariant, .. }) => {
                 ("violated", 1, format!("violated: {invariant}, with seed {seed}\n{}", invariant_note(*invariant)))
             }
             None if (*runs as u64) < requested_runs => {
@@ -294,11 +309,11 @@ impl<Q: Value + Display + FromStr<Err: Display>> Simulation<'_, Q> {
         };
 
         if json {
-            let violated = failure.map(
-                |(seed, invariant, script)| json!({"seed": seed, "invariant": invariant.name(), "script": script}),
-            );
+            let violated = failure.map(|Failure { seed, invariant, script }| {
+                json!({"seed": seed, "invariant": invariant.name(), "script": script})
+            });
             say(json!({
-                "verdict": verdict, "protocol": self.protocol, "seed": seed, "runs": runs,
+                "verdict": verdict, "protocol": self.protocol, "seed": first_seed, "runs": runs,
                 "runs_wanted": requested_runs, "learned": decided_runs, "slots": slots, "choices": steps,
                 "delivered": delivered, "dropped": dropped, "duplicated": duplicated, "retries": timeouts,
                 "crashes": crashes, "cuts": cut_links, "violated": violated,
@@ -306,7 +321,7 @@ impl<Q: Value + Display + FromStr<Err: Display>> Simulation<'_, Q> {
             return exit_code;
         }
 
-        if let Some((_, _, script)) = failure {
+        if let Some(Failure { script, .. }) = failure {
             say(script);
         }
 
@@ -319,6 +334,7 @@ impl<Q: Value + Display + FromStr<Err: Display>> Simulation<'_, Q> {
                 "timeout",
             ),
         };
+
         let stopped_early = failure.is_some() && (*runs as u64) < requested_runs;
         let stop_note = if stopped_early { ", stopping at the first violation" } else { "" };
         let outcome = match (*runs, *decided_runs) {
@@ -329,7 +345,9 @@ impl<Q: Value + Display + FromStr<Err: Display>> Simulation<'_, Q> {
         };
 
         let runs = counted(runs, "run");
-        say(format_args!("simulated {runs} from seed {seed}{stop_note}: the nodes reached {outcome}{slots_note}"));
+        say(format_args!(
+            "simulated {runs} from seed {first_seed}{stop_note}: the nodes reached {outcome}{slots_note}"
+        ));
         say(format_args!(
             "{}: {} delivered, {dropped} lost, {duplicated} duplicated, {}, {}{cuts_note}",
             counted(steps, "step"),

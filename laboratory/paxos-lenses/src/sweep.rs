@@ -2,7 +2,8 @@
 //! features and the faults to inject. The simulations themselves are in `paxos-sweep`.
 //!
 //! The result doesn't depend on the number of threads, because the runs are added up in seed order. Seeds above the
-//! lowest failing one are ignored, even if another thread has already run them.
+//! lowest failing one are ignored, even if another thread has already run them. `--shard` runs one slice of the seeds,
+//! so that several machines can share a sweep.
 
 mod failure;
 mod labels;
@@ -20,7 +21,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use paxos_quick::{flags::sweep::Sweep, output::invalid, progress};
+use paxos_quick::{
+    flags::sweep::{self as sweep_flags, Sweep},
+    output::invalid,
+    progress,
+};
 use paxos_sweep::{Combination, ExtraOutputs, Faults, Plan};
 
 use self::{
@@ -31,28 +36,15 @@ use self::{
 
 /// Runs the seeds, shrinks and saves the first failing run if there is one, and prints the report.
 pub(crate) fn run(flags: &Sweep) -> anyhow::Result<ExitCode> {
-    let features =
-        flags.with.as_ref().map(|names| names.0.iter().map(|name| name.parse()).collect::<Result<_, String>>());
-    let plan = Plan {
-        protocol: flags.protocol().map(str::to_owned),
-        mutant: flags.mutant.map(|mutant| mutant.to_string()),
-        nodes: flags.nodes,
-        spare: flags.spare,
-        features: features.transpose().map_err(invalid)?,
-        // `--faults` lists the kinds of random faults and the targeted faults ("aims").
-        faults: flags.faults.clone().map(|faults| Faults { kinds: faults.0, aims: faults.1 }),
-        max_fault_duration: flags.failing,
-        is_traced: flags.trace.is_some(),
-    };
-    plan.check().map_err(invalid)?;
+    let plan = plan_from_flags(flags)?;
 
     let (sweep_first_seed, _) = flags.seeds;
-    let (first, end) = shard_range(flags.seeds, flags.shard);
+    let (first_seed, end_seed) = shard_range(flags.seeds, flags.shard);
     let started_at = Instant::now();
     let stop = progress::stop_on_interrupt()?;
     let files =
         OutputFiles { history: flags.history.as_deref(), trace: flags.trace.as_deref(), first_seed: sweep_first_seed };
-    let totals = run_seeds(&plan, (first, end), &files, (flags.jobs, flags.json), &stop)?;
+    let totals = run_seeds(&plan, (first_seed, end_seed), &files, (flags.jobs, flags.json), &stop)?;
     let seconds = started_at.elapsed().as_secs_f64();
 
     let failure = match &totals.violation {
@@ -63,31 +55,30 @@ pub(crate) fn run(flags: &Sweep) -> anyhow::Result<ExitCode> {
     // `paxos merge` compares this run's fingerprint to detect shards that were run with different code.
     let first_run =
         plan.combination_for(sweep_first_seed).run(ExtraOutputs { fingerprint: true, ..ExtraOutputs::default() });
-    // The first 200 seeds cover every cluster size that the flags allow, and are the same for all shards of a sweep.
-    let sample_sizes = |select_size: fn(Combination) -> u8| {
-        (0..200).map(|seed| select_size(plan.combination_for(seed))).collect::<BTreeSet<_>>()
-    };
-    let node_counts = sample_sizes(|run| run.nodes);
-    let spare_counts = sample_sizes(|run| run.spare);
+
+    let node_counts = sample_sizes(&plan, |run| run.nodes);
+    let spare_counts = sample_sizes(&plan, |run| run.spare);
+    let mut varying_flags = Vec::new();
+    for (flag, sizes) in [("nodes", &node_counts), ("spare", &spare_counts)] {
+        if sizes.len() > 1 {
+            varying_flags.push(flag.to_owned());
+        }
+    }
 
     let report = Report {
         protocol: plan.protocol.unwrap_or_else(|| "all".to_owned()),
         nodes: *node_counts.first().expect("every seed selects a size"),
-        drawn: [("nodes", &node_counts), ("spare", &spare_counts)]
-            .iter()
-            .filter(|(_, sizes)| sizes.len() > 1)
-            .map(|(flag, _)| (*flag).to_owned())
-            .collect(),
+        drawn: varying_flags,
         spare: *spare_counts.first().expect("every seed selects a size"),
         mutant: plan.mutant,
-        features: flags.with.clone().map(|names| names.0.join(",")),
+        features: flags.with.clone().map(|sweep_flags::Features(names)| names.join(",")),
         faults: plan.faults.as_ref().map(ToString::to_string),
         failing_ms: flags.failing.map(|failing| failing.as_millis() as u64),
         version: env!("CARGO_PKG_VERSION").to_owned(),
         commit: paxos_quick::version::commit(),
         first_run: format!("{:016x}", first_run.fingerprint),
-        seeds: vec![(first, totals.next_seed)],
-        wanted: (first, end),
+        seeds: vec![(first_seed, totals.next_seed)],
+        wanted: (first_seed, end_seed),
         of: flags.seeds,
         choices: totals.counts.choices,
         simulated_ms: totals.simulated_ms,
@@ -103,33 +94,66 @@ pub(crate) fn run(flags: &Sweep) -> anyhow::Result<ExitCode> {
     Ok(report.exit_code())
 }
 
-/// Runs the seeds in `first..end` on `jobs` threads (by default, one per core), until all are done, one fails or `stop`
-/// is set. A run that has started is always finished. `json` hides the progress bar.
+/// Translates the flags into a plan, which fixes what the user specified and leaves the rest to each seed.
+fn plan_from_flags(flags: &Sweep) -> anyhow::Result<Plan> {
+    let parse_features = |sweep_flags::Features(names): &sweep_flags::Features| {
+        names.iter().map(|name| name.parse()).collect::<Result<_, String>>()
+    };
+    let features = flags.with.as_ref().map(parse_features);
+
+    let plan = Plan {
+        protocol: flags.protocol().map(str::to_owned),
+        mutant: flags.mutant.map(|mutant| mutant.to_string()),
+        nodes: flags.nodes,
+        spare: flags.spare,
+        features: features.transpose().map_err(invalid)?,
+        // `--faults` lists the kinds of random faults and the targeted faults ("aims").
+        faults: flags.faults.clone().map(|sweep_flags::Faults(kinds, aims)| Faults { kinds, aims }),
+        max_fault_duration: flags.failing,
+        is_traced: flags.trace.is_some(),
+    };
+    plan.check().map_err(invalid)?;
+    Ok(plan)
+}
+
+/// Returns the values of one cluster size across the first 200 seeds. These seeds cover every size that the flags
+/// allow, and are the same for all shards of a sweep.
+fn sample_sizes(plan: &Plan, select_size: fn(Combination) -> u8) -> BTreeSet<u8> {
+    (0..200).map(|seed| select_size(plan.combination_for(seed))).collect()
+}
+
+/// Runs the seeds in `first_seed..end_seed` on `jobs` threads (by default, one per core), until all are done, one fails
+/// or `stop` is set. A run that has started is always finished. `json` hides the progress bar.
 pub(crate) fn run_seeds(
     plan: &Plan,
-    (first, end): (u64, u64),
+    (first_seed, end_seed): (u64, u64),
     files: &OutputFiles<'_>,
     (jobs, json): (Option<u8>, bool),
     stop: &AtomicBool,
 ) -> anyhow::Result<Totals> {
-    let mut totals = Totals::new(first, plan.nodes.unwrap_or(3), files)?;
-    let bar = progress::bar("sweeping", "seeds", end - first, json);
-    let jobs = jobs.map_or_else(|| thread::available_parallelism().map_or(1, usize::from), usize::from);
+    let mut totals = Totals::new(first_seed, plan.nodes.unwrap_or(3), files)?;
+    let bar = progress::bar("sweeping", "seeds", end_seed - first_seed, json);
+    let thread_count = match jobs {
+        Some(jobs) => usize::from(jobs),
+        None => thread::available_parallelism().map_or(1, usize::from),
+    };
 
-    let next_seed = AtomicU64::new(first);
-    let lowest_pending_seed = AtomicU64::new(first);
-    let (sender, results) = mpsc::channel();
+    let next_seed = AtomicU64::new(first_seed);
+    let lowest_pending_seed = AtomicU64::new(first_seed);
+    let (sender, receiver) = mpsc::channel();
 
     let worker = |sender: mpsc::Sender<_>| {
         while !stop.load(Relaxed) {
-            let Ok(seed) = next_seed.fetch_update(Relaxed, Relaxed, |seed| (seed < end).then(|| seed + 1)) else {
-                break;
-            };
+            let claimed_seed = next_seed.fetch_update(Relaxed, Relaxed, |seed| (seed < end_seed).then(|| seed + 1));
+            let Ok(seed) = claimed_seed else { break };
+
             // Don't run too far ahead of a slow seed, because results take up memory while they wait to be added.
             while seed >= lowest_pending_seed.load(Relaxed).saturating_add(MAX_SEEDS_AHEAD) {
                 thread::sleep(POLL_INTERVAL);
             }
-            if sender.send((seed, SeedResults::simulate(&plan.combination_for(seed), files))).is_err() {
+
+            let seed_results = SeedResults::simulate(&plan.combination_for(seed), files);
+            if sender.send((seed, seed_results)).is_err() {
                 break; // a seed has failed or a file can't be written, so no more results are needed
             }
         }
@@ -137,14 +161,14 @@ pub(crate) fn run_seeds(
     let worker = &worker;
 
     thread::scope(|scope| {
-        for _ in 0..jobs {
+        for _ in 0..thread_count {
             let sender = sender.clone();
             scope.spawn(move || worker(sender));
         }
         drop(sender);
 
         let mut write_result = Ok(());
-        for (seed, result) in results {
+        for (seed, result) in receiver {
             write_result = totals.add(seed, result);
             lowest_pending_seed.store(totals.next_seed, Relaxed);
             bar.set_message(format!(", {} s simulated", totals.simulated_ms / 1_000));

@@ -27,7 +27,8 @@ use crate::trace::check_recorded_runs;
 
 /// Starts a local cluster, runs the clients and the faults, and reports the verdict.
 pub(crate) fn run(flags: &Torture) -> anyhow::Result<ExitCode> {
-    let events = Events::with_signals(false)?;
+    let with_stdin = false;
+    let events = Events::with_signals(with_stdin)?;
     for (path, option) in [(&flags.keep, "--data"), (&flags.trace, "--record")] {
         if let Some(path) = path {
             OutputDirectory::check_empty(path, option)?;
@@ -36,7 +37,8 @@ pub(crate) fn run(flags: &Torture) -> anyhow::Result<ExitCode> {
 
     // Without `--seed`, pick a random 32-bit seed.
     let seed = flags.seed.unwrap_or_else(|| RandomState::new().hash_one(0) >> 32);
-    let mut directory = OutputDirectory::new(flags.keep.as_deref(), "--data", "paxos-torture-", false)?;
+    let always_keep = false;
+    let mut directory = OutputDirectory::new(flags.keep.as_deref(), "--data", "paxos-torture-", always_keep)?;
     let (plan, combination) = select_faults_and_features(flags, seed);
     let selection = Selection { seed, combination, faults: plan.fault_kinds.clone() };
 
@@ -74,8 +76,7 @@ pub(crate) fn run(flags: &Torture) -> anyhow::Result<ExitCode> {
     match result {
         Err(error) if error.is::<Interrupted>() => {
             on_stderr(format_args!("{Interrupted}: all nodes have been stopped"));
-            // By convention, 130 is the exit code after SIGINT.
-            Ok(ExitCode::from(130))
+            Ok(ExitCode::from(SIGINT_EXIT_CODE))
         }
         Err(error) => {
             let kept_directory = directory.keep();
@@ -90,8 +91,8 @@ pub(crate) fn run(flags: &Torture) -> anyhow::Result<ExitCode> {
             if let Some(record_directory) = &flags.trace {
                 let started_at = Instant::now();
                 bar.set_message("replaying the nodes' recorded runs");
-                facts.replay_result =
-                    Some(check_recorded_runs(run_files, record_directory).map_err(|error| format!("{error:#}")));
+                let replay_result = check_recorded_runs(run_files, record_directory);
+                facts.replay_result = Some(replay_result.map_err(|error| format!("{error:#}")));
                 facts.elapsed += started_at.elapsed();
             }
             bar.finish_and_clear();
@@ -99,6 +100,9 @@ pub(crate) fn run(flags: &Torture) -> anyhow::Result<ExitCode> {
         }
     }
 }
+
+/// The conventional exit code of a program that was interrupted with Ctrl-C.
+const SIGINT_EXIT_CODE: u8 = 130;
 
 /// Returns the fault schedule and the protocol's configuration, using `seed` to pick whatever the user hasn't
 /// specified.
@@ -114,19 +118,22 @@ fn select_faults_and_features(flags: &Torture, seed: u64) -> (Plan, Combination)
     } else {
         Fault::value_variants().iter().copied().filter(is_default_fault).collect()
     };
+
     let plan =
         Plan::new(seed, NodeSet::first(flags.nodes), Duration::from_secs(flags.seconds), &allowed_faults, is_explicit);
 
-    // Turn snapshots off by default in two cases. A recording can't represent a compacted log, and a lying disk really
-    // does store the new log after a snapshot, which would hide the fault.
-    let default_snapshots = (flags.trace.is_some() || plan.fault_kinds.contains(&Fault::Lie)).then_some(false);
+    // Turn snapshots off by default in two cases. A recording can't represent a compacted log. And after a snapshot,
+    // even a lying disk stores the new log, which would hide the fault.
+    let is_off_by_default = flags.trace.is_some() || plan.fault_kinds.contains(&Fault::Lie);
+    let default_snapshots = if is_off_by_default { Some(false) } else { None };
     let features = Features { snapshots: flags.features.snapshots.or(default_snapshots), ..flags.features };
-    let combination =
-        Combination::new(seed, protocol, flags.nodes, &features, protocol.recalls() && plan.loses_disks());
+
+    let recovers_lost_disks = protocol.recalls() && plan.loses_disks();
+    let combination = Combination::new(seed, protocol, flags.nodes, &features, recovers_lost_disks);
     (plan, combination)
 }
 
-/// A seed, and the configuration and faults that it selected.
+/// A seed, and the faults and the *combination* (the protocol and its features) that it selected.
 struct Selection {
     seed: u64,
     combination: Combination,
@@ -149,6 +156,7 @@ impl Selection {
         if !faults.is_empty() {
             arguments.push(format!("--faults {faults}"));
         }
+
         let Features { leases, thrifty, joined, snapshots, quorums } = flags.features;
         let feature_flags = [("leases", leases), ("thrifty", thrifty), ("joined", joined), ("snapshots", snapshots)];
         for (name, setting) in feature_flags {
@@ -159,6 +167,7 @@ impl Selection {
         if let Some(rule) = quorums {
             arguments.push(format!("--quorums {}", quoted(&rule.to_string())));
         }
+
         if flags.trace.is_some() {
             let record_directory = kept_directory.join("runs-again").display().to_string();
             arguments.push(format!("--record {}", quoted(&record_directory)));
@@ -193,6 +202,7 @@ fn report_verdict(
     if let Some(file) = &flags.history {
         save_history(&facts.load_results.history, file)?;
     }
+
     if flags.keep.is_some() || verdict.exit_code() != 0 {
         let kept_directory = directory.keep();
         let history_file = kept_directory.join("history.ndjson");
@@ -201,24 +211,17 @@ fn report_verdict(
             .context("cannot write the list of events")?;
 
         if !flags.json {
-            say(format_args!(
-                "Combination: {}; faults: {}",
-                selection.combination,
-                join_fault_names(&selection.faults, ", ")
-            ));
+            let fault_names = join_fault_names(&selection.faults, ", ");
+            let reproduce_command = selection.reproduce_command(called(), flags, kept_directory);
+            let history_path = history_file.display().to_string();
+
+            say(format_args!("Combination: {}; faults: {}", selection.combination, fault_names));
             say(format_args!(
                 "The nodes' data and logs, the client history and the list of events were kept in {}",
                 kept_directory.display()
             ));
-            say(format_args!(
-                "To inject the same faults again: {}",
-                selection.reproduce_command(called(), flags, kept_directory)
-            ));
-            say(format_args!(
-                "To check the history again: {} judge {}",
-                called(),
-                quoted(&history_file.display().to_string())
-            ));
+            say(format_args!("To inject the same faults again: {}", reproduce_command));
+            say(format_args!("To check the history again: {} judge {}", called(), quoted(&history_path)));
         }
     }
     Ok(ExitCode::from(verdict.exit_code()))

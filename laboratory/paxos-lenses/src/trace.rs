@@ -1,5 +1,6 @@
 //! `paxos trace`: replays recorded runs or a script in a simulated cluster, checks the invariants, and converts the run
-//! to another format, such as a diagram, a Rust test or a trace for Lamport's TLA+ specification.
+//! to another format, such as a diagram, a Rust test or a trace for Lamport's TLA+ specification. `paxos torture`
+//! checks its nodes' recordings with the same code.
 
 use std::{
     fs::{self, File},
@@ -41,48 +42,25 @@ pub(crate) fn run(flags: &TraceCommand) -> anyhow::Result<ExitCode> {
         Input::Script(script) => script.header.clone(),
     };
 
-    let description =
-        format!("Converted from {}.", flags.files.iter().map(|file| file_name(file)).collect::<Vec<_>>().join(", "));
+    let file_names: Vec<_> = flags.files.iter().map(|file| file_name(file)).collect();
+    let description = format!("Converted from {}.", file_names.join(", "));
     let format = flags.to;
     let header = Header { expect: None, ..header };
+    check_convertible(flags, &header)?;
+
     let first_file = flags.files[0].display();
-    let members = header.quorums.members();
-
-    // Reject the combinations of input and format that can't be converted.
-    if format == OutputFormat::Tla && !supports_traces(&header.protocol) {
-        return Err(invalid(format_args!("{first_file}: {NO_TRACES_ERROR}")).into());
-    }
-    if format == OutputFormat::Tla
-        && members.len() > MAX_LISTED_NODES
-        && Quorums::majority(members) != Ok(header.quorums)
-    {
-        let message = format!(
-            "{first_file}: cannot write a trace for {} nodes with these quorums\nnote: unless the quorums are \
-             majorities, a trace must list them all, which is possible for at most {MAX_LISTED_NODES} nodes",
-            members.len()
-        );
-        return Err(invalid(message).into());
-    }
-
     let max_steps = flags.first.map_or(usize::MAX, |steps| steps as usize);
-    // These formats can't represent a mutant's script run with the correct protocol. A recorded run's header names the
-    // mutant, and the scripts for the store's mutants use a different request type.
-    let requires_mutant = format == OutputFormat::Run || (format == OutputFormat::Script && header.protocol == "kv");
-    if flags.correct && header.mutant.is_some() && requires_mutant {
-        let message = "cannot use --correct with this format\nhelp: use --format text, svg, mermaid or tla";
-        return Err(invalid(message).into());
-    }
-
     let conversion =
         Conversion { format, header: &header, input, description, max_steps, use_correct_protocol: flags.correct };
     let result = run_in_world(&header, flags.correct, conversion);
     let converted = result.map_err(|error| invalid(format_args!("{first_file}: {error}")))??;
+
     match &flags.output {
         Some(file) => fs::write(file, &converted.output).with_context(|| format!("cannot write {}", file.display()))?,
         None => output::write(&converted.output).context("cannot write to standard output")?,
     }
 
-    if converted.violated.is_empty() {
+    if converted.violated_invariants.is_empty() {
         match converted.step_count {
             Some(step_count) => {
                 let steps = counted(step_count, "step");
@@ -91,10 +69,41 @@ pub(crate) fn run(flags: &TraceCommand) -> anyhow::Result<ExitCode> {
             None => on_stderr(HELD_MESSAGE),
         }
     }
-    for invariant in &converted.violated {
+    for invariant in &converted.violated_invariants {
         on_stderr(format_args!("violated: {invariant}\n{}", invariant_note(*invariant)));
     }
-    Ok(ExitCode::from(u8::from(!converted.violated.is_empty())))
+    Ok(ExitCode::from(u8::from(!converted.violated_invariants.is_empty())))
+}
+
+/// Rejects the combinations of input and output format that can't be converted.
+fn check_convertible(flags: &TraceCommand, header: &Header) -> anyhow::Result<()> {
+    let format = flags.to;
+    let first_file = flags.files[0].display();
+    let members = header.quorums.members();
+
+    if format == OutputFormat::Tla {
+        if !supports_traces(&header.protocol) {
+            return Err(invalid(format_args!("{first_file}: {NO_TRACES_ERROR}")).into());
+        }
+        if members.len() > MAX_LISTED_NODES && Quorums::majority(members) != Ok(header.quorums) {
+            let message = format!(
+                "{first_file}: cannot write a trace for {} nodes with these quorums\nnote: unless the quorums are \
+                 majorities, a trace must list them all, which is possible for at most {MAX_LISTED_NODES} nodes",
+                members.len()
+            );
+            return Err(invalid(message).into());
+        }
+    }
+
+    // `--correct` runs a script for a mutant (a protocol with a deliberate bug) without that bug. A recorded run can't
+    // represent this, because its header names the mutant. Nor can a script for the store, whose mutants use a
+    // different request type.
+    let requires_mutant = format == OutputFormat::Run || (format == OutputFormat::Script && header.protocol == "kv");
+    if flags.correct && header.mutant.is_some() && requires_mutant {
+        let message = "cannot use --correct with this format\nhelp: use --format text, svg, mermaid or tla";
+        return Err(invalid(message).into());
+    }
+    Ok(())
 }
 
 /// Checks the recorded runs of all the nodes in a cluster, and returns a summary. If the protocol supports traces, it
@@ -111,14 +120,9 @@ pub(crate) fn run(flags: &TraceCommand) -> anyhow::Result<ExitCode> {
 pub(crate) fn check_recorded_runs(run_files: Vec<PathBuf>, directory: &Path) -> anyhow::Result<String> {
     let total_bytes: u64 =
         run_files.iter().filter_map(|file| fs::metadata(file).ok()).map(|metadata| metadata.len()).sum();
-    let input = read_input(&TraceCommand {
-        files: run_files,
-        correct: false,
-        to: OutputFormat::Tla,
-        output: None,
-        first: None,
-    });
-    let input = input.map_err(anyhow::Error::msg)?;
+
+    let flags = TraceCommand { files: run_files, correct: false, to: OutputFormat::Tla, output: None, first: None };
+    let input = read_input(&flags).map_err(anyhow::Error::msg)?;
     let Input::Runs(runs) = &input else { bail!("expected a node's recorded run, but found a script") };
 
     let header = runs[0].header.clone();
@@ -131,8 +135,8 @@ pub(crate) fn check_recorded_runs(run_files: Vec<PathBuf>, directory: &Path) -> 
         max_steps: usize::MAX,
         use_correct_protocol: false,
     };
-    let Converted { output, step_count, violated } =
-        run_in_world(&header, false, conversion).map_err(anyhow::Error::msg)??;
+    let result = run_in_world(&header, conversion.use_correct_protocol, conversion);
+    let Converted { output, step_count, violated_invariants: violated } = result.map_err(anyhow::Error::msg)??;
     let step_count = step_count.context("a recorded run consists of steps")?;
 
     if format == OutputFormat::Tla {
@@ -203,8 +207,11 @@ fn read_input(flags: &TraceCommand) -> Result<Input, String> {
 
 /// Whether the file is a script rather than a recorded run, whose first line is JSON.
 fn is_script(path: &Path) -> std::io::Result<bool> {
-    let first_line = json_lines(BufReader::new(File::open(path)?)).next();
-    Ok(first_line.is_some_and(|line| !line.is_ok_and(|(_, text)| text.starts_with(b"{"))))
+    Ok(match json_lines(BufReader::new(File::open(path)?)).next() {
+        Some(Ok((_, first_line))) => !first_line.starts_with(b"{"),
+        Some(Err(_)) => true,
+        None => false,
+    })
 }
 
 /// The warning for a diagram that is so long that Mermaid would show an error in its place.
@@ -236,7 +243,7 @@ struct Converted {
     output: Vec<u8>,
     /// The number of steps in a recorded run. `None` for a script, where one command can take many steps.
     step_count: Option<usize>,
-    violated: Vec<Invariant>,
+    violated_invariants: Vec<Invariant>,
 }
 
 impl WorldTask for Conversion<'_> {
@@ -277,7 +284,7 @@ impl WorldTask for Conversion<'_> {
                     }
                 };
                 let converted = self.replay(&new_world, spec, &mut diagram)?;
-                for invariant in &converted.violated {
+                for invariant in &converted.violated_invariants {
                     diagram.violates(invariant.name());
                 }
                 (converted, diagram.finish().into())
@@ -329,7 +336,7 @@ impl Conversion<'_> {
                 let replayed = script.replay_judged(new_world(), &spec.invariants, observer);
                 let replayed = replayed.map_err(|error| with_failed_command(script, error))?;
                 let violated = replayed.violated.iter().map(|(invariant, _)| *invariant).collect();
-                return Ok(Converted { output: replayed.text.into(), step_count: None, violated });
+                return Ok(Converted { output: replayed.text.into(), step_count: None, violated_invariants: violated });
             }
             Input::Runs(runs) => runs,
         };
@@ -338,7 +345,7 @@ impl Conversion<'_> {
         let is_violated = |invariant: &Invariant| replayed.world.violated(&[*invariant]).is_some();
         let violated: Vec<Invariant> = spec.invariants.iter().copied().filter(is_violated).collect();
 
-        let mut text = String::new();
+        let mut script_text = String::new();
         if matches!(self.format, OutputFormat::Script | OutputFormat::Test) {
             let header = Header { expect: violated.first().copied(), ..self.header.clone() };
             let unannotated = write_path(&header, &self.description, new_world(), &replayed.choices);
@@ -349,9 +356,13 @@ impl Conversion<'_> {
             if script_replay.world != replayed.world {
                 bail!("the generated script doesn't reproduce the run\nnote: this is a bug, so please report it");
             }
-            text = script_replay.text;
+            script_text = script_replay.text;
         }
-        Ok(Converted { output: text.into(), step_count: Some(replayed.choices.len()), violated })
+        Ok(Converted {
+            output: script_text.into(),
+            step_count: Some(replayed.choices.len()),
+            violated_invariants: violated,
+        })
     }
 }
 

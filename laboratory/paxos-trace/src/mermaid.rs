@@ -1,7 +1,8 @@
 //! Draws a run as a sequence diagram in the Mermaid language, which books, wikis and code hosting sites can render.
 //!
-//! Each arrow is a message, drawn at the moment when it arrives or is lost. Consecutive arrows of the same phase share
-//! a background colour. The arrows are numbered (`autonumber`), so that prose can refer to them.
+//! Each arrow is a message, drawn at the moment when it arrives or is lost. Consecutive arrows of the same protocol
+//! phase (elect, propose, decide or learn) share a background colour. The arrows are numbered (`autonumber`), so that
+//! prose can refer to them.
 
 use std::{
     fmt::{Display, Write as _},
@@ -12,7 +13,7 @@ use paxos_messages::{Observed, Phase};
 use paxos_process::{NodeId, NodeSet};
 use paxos_sim::{Happening, Packet, Watch};
 
-/// A [`Watch`] that writes a Mermaid sequence diagram as a run progresses.
+/// An observer ([`Watch`]) that writes a Mermaid sequence diagram as a run progresses.
 #[derive(Clone, Debug)]
 pub struct Mermaid {
     text: String,
@@ -37,10 +38,8 @@ impl Mermaid {
         self.close_phase_block();
         if Self::is_too_long(&self.text) {
             let first_line_len = "sequenceDiagram\n".len();
-            self.text.insert_str(
-                first_line_len,
-                "    %% To render this diagram, raise `maxTextSize` in Mermaid above 50000\n",
-            );
+            let comment = "    %% To render this diagram, raise `maxTextSize` in Mermaid above 50000\n";
+            self.text.insert_str(first_line_len, comment);
         }
         self.text
     }
@@ -50,7 +49,7 @@ impl Mermaid {
     #[must_use]
     pub fn is_too_long(diagram: &str) -> bool {
         // JavaScript counts UTF-16 code units.
-        diagram.encode_utf16().count() > 50_000
+        diagram.encode_utf16().count() > MAX_DIAGRAM_CHARACTERS
     }
 
     /// Draws an arrow for `packet`. Its text starts with `label`, or with the phase's name if there is no label.
@@ -59,7 +58,7 @@ impl Mermaid {
         if self.open_phase != Some(phase) {
             self.close_phase_block();
             self.open_phase = Some(phase);
-            _ = writeln!(self.text, "    rect {}", background(phase));
+            _ = writeln!(self.text, "    rect {}", background_colour(phase));
         }
 
         let text = format!("{}: {message}", label.unwrap_or(phase.name()));
@@ -84,8 +83,10 @@ where
 {
     fn see(&mut self, happening: Happening<'_, P>) {
         match happening {
-            Happening::Delivered(packet) => self.draw_arrow(packet, P::phase(&packet.message), "->>", None),
-            Happening::Dropped(packet) => self.draw_arrow(packet, P::phase(&packet.message), "--x", Some("lost")),
+            Happening::Delivered(packet) => self.draw_arrow(packet, P::phase(&packet.message), SOLID_ARROW, None),
+            Happening::Dropped(packet) => {
+                self.draw_arrow(packet, P::phase(&packet.message), CROSSED_ARROW, Some("lost"))
+            }
             Happening::Asked(node, request) => self.draw_note(node, &format!("request: {request}")),
             Happening::Fired(node, timer) => self.draw_note(node, &format!("{timer} timer fires")),
             Happening::Told(node, output) => self.draw_note(node, &output.to_string()),
@@ -108,6 +109,10 @@ where
     }
 }
 
+const MAX_DIAGRAM_CHARACTERS: usize = 50_000;
+const SOLID_ARROW: &str = "->>";
+const CROSSED_ARROW: &str = "--x";
+
 /// Escapes the characters that are special in Mermaid, and replaces line breaks with spaces.
 fn escape(text: &str) -> String {
     let mut escaped = String::new();
@@ -122,7 +127,7 @@ fn escape(text: &str) -> String {
 }
 
 /// Returns the background colour for a phase. The terminal diagrams in `paxos-sim` use the same colours.
-const fn background(phase: Phase) -> &'static str {
+const fn background_colour(phase: Phase) -> &'static str {
     match phase {
         Phase::Elect => "rgba(0, 150, 170, 0.12)",
         Phase::Propose => "rgba(200, 140, 0, 0.14)",

@@ -1,4 +1,5 @@
-//! Replays a recorded run by turning its inputs into choices in a simulated cluster.
+//! Replays a recorded run by turning its inputs into *choices*, the steps that a simulated cluster (a [`World`]) can
+//! take, such as delivering a message or firing a timer.
 //!
 //! A simulated cluster produces a single recording that is already in the right order. Real nodes each produce their
 //! own, so the replay merges them by timestamp. Because the nodes' clocks can be wrong, a recording whose next event
@@ -92,27 +93,19 @@ pub fn replay_first<P: Scriptable<Message: DeserializeOwned>>(
         nodes: BTreeMap::new(),
         lost_on_cut_links: Vec::new(),
         pending_duplicate: None,
-        clock: None,
+        latest_timestamp: None,
     };
 
     while cluster.choices.len() < max_choices {
         for cursor in &mut cursors {
             cursor.prepare_next_input(&cluster)?;
         }
-        let unfinished = (0..cursors.len()).filter(|index| cursors[*index].peek().is_some());
-        let Some(earliest) = unfinished.min_by_key(|index| cursors[*index].merge_key()) else { break };
+        let unfinished_indices = (0..cursors.len()).filter(|index| cursors[*index].peek().is_some());
+        let Some(earliest) = unfinished_indices.min_by_key(|index| cursors[*index].merge_key()) else { break };
 
         if cursors[earliest].is_blocked {
-            // Every recording is waiting for a message. A message can never arrive if its sender's recording has
-            // ended or is missing, so prefer to report such a message.
-            let has_more_inputs = |node: NodeId| {
-                cursors.iter().any(|cursor| cursor.run.node.is_none_or(|id| id == node) && cursor.peek().is_some())
-            };
-            let is_sender_finished = |cursor: &&Cursor<'_, P>| {
-                cursor.next_packet.as_ref().is_some_and(|packet| !has_more_inputs(packet.from))
-            };
-            let mut blocked_cursors = cursors.iter().filter(|cursor| cursor.is_blocked);
-            let culprit = blocked_cursors.find(is_sender_finished).unwrap_or(&cursors[earliest]);
+            // Unblocked recordings sort first, so every recording is waiting for a message.
+            let culprit = find_permanently_blocked(&cursors).unwrap_or(&cursors[earliest]);
             return Err(culprit.error(culprit.blocked_reason(&cluster)));
         }
 
@@ -123,6 +116,19 @@ pub fn replay_first<P: Scriptable<Message: DeserializeOwned>>(
     }
 
     Ok(Replayed { world: cluster.world, choices: cluster.choices })
+}
+
+/// Finds a recording that waits for a message that can never arrive, because its sender's recording has ended or is
+/// missing.
+fn find_permanently_blocked<'a, 'run, P: Scriptable<Message: DeserializeOwned>>(
+    cursors: &'a [Cursor<'run, P>],
+) -> Option<&'a Cursor<'run, P>> {
+    let has_more_inputs = |node: NodeId| {
+        cursors.iter().any(|cursor| cursor.run.node.is_none_or(|id| id == node) && cursor.peek().is_some())
+    };
+    cursors.iter().find(|cursor| {
+        cursor.is_blocked && cursor.next_packet.as_ref().is_some_and(|packet| !has_more_inputs(packet.from))
+    })
 }
 
 /// Checks that there is either a single recording, or several from different nodes of the same cluster.
@@ -179,8 +185,8 @@ struct Cluster<P: Scriptable> {
     lost_on_cut_links: Vec<Packet<P::Message>>,
     /// The message to be received next, if it is being duplicated so that a copy stays in flight.
     pending_duplicate: Option<Packet<P::Message>>,
-    /// The latest timestamp so far, in nanoseconds.
-    clock: Option<u64>,
+    /// In nanoseconds. `None` until an input has a timestamp.
+    latest_timestamp: Option<u64>,
 }
 
 impl<'a, P: Scriptable<Message: DeserializeOwned>> Cursor<'a, P> {
@@ -228,9 +234,10 @@ impl<'a, P: Scriptable<Message: DeserializeOwned>> Cursor<'a, P> {
             return "the replay cannot continue".to_owned();
         };
 
-        let on_link = cluster.world.network().iter().filter(|packet| packet.from == *from && packet.to == *to);
-        let same_phase = on_link.filter(|packet| P::phase(&packet.message) == P::phase(message));
-        let examples: Vec<String> = same_phase.rev().take(3).map(|packet| format!("`{}`", packet.message)).collect();
+        let packets_on_link = cluster.world.network().iter().filter(|packet| packet.from == *from && packet.to == *to);
+        let similar_packets = packets_on_link.filter(|packet| P::phase(&packet.message) == P::phase(message));
+        let examples: Vec<String> =
+            similar_packets.rev().take(3).map(|packet| format!("`{}`", packet.message)).collect();
         let note = if examples.is_empty() {
             String::new()
         } else {
@@ -251,14 +258,17 @@ impl<'a, P: Scriptable<Message: DeserializeOwned>> Cursor<'a, P> {
             return Err(format!("there is no node {node}"));
         }
 
-        if let Some(at) = at.filter(|at| Some(*at) > cluster.clock) {
-            cluster.clock = Some(at);
-            watch.at(std::time::Duration::from_nanos(at));
+        if let Some(timestamp) = *at
+            && Some(timestamp) > cluster.latest_timestamp
+        {
+            cluster.latest_timestamp = Some(timestamp);
+            watch.at(std::time::Duration::from_nanos(timestamp));
         }
 
         let packet = || self.next_packet.clone().ok_or_else(|| "`message` is missing".to_owned());
         match kind {
             InputKind::Start { records } => return Self::replay_start(node, *records, cluster, watch),
+            // The world has already delivered this message by itself.
             InputKind::Receive { from, .. } if *from == node && cluster.has_immediate_loopback() => {}
             InputKind::Receive { .. } => {
                 let packet = packet()?;
@@ -281,9 +291,11 @@ impl<'a, P: Scriptable<Message: DeserializeOwned>> Cursor<'a, P> {
                 }
             }
             InputKind::Timeout { timer } => {
-                let pending = cluster.world.timers(node).iter().find(|pending| pending.to_string() == *timer).copied();
-                let pending = pending.ok_or_else(|| format!("the timer {timer} fires, but {node} has not set it"))?;
-                cluster.apply(Choice::Fire(node, pending), watch)?;
+                let is_recorded_timer = |candidate: &&P::Timer| candidate.to_string() == *timer;
+                let pending_timer = cluster.world.timers(node).iter().find(is_recorded_timer).copied();
+                let pending_timer =
+                    pending_timer.ok_or_else(|| format!("the timer {timer} fires, but {node} has not set it"))?;
+                cluster.apply(Choice::Fire(node, pending_timer), watch)?;
             }
             InputKind::Request { request } => {
                 let request = request.parse().map_err(|error| format!("cannot read the request: {error}"))?;
@@ -298,7 +310,7 @@ impl<'a, P: Scriptable<Message: DeserializeOwned>> Cursor<'a, P> {
                 state.durable_records = *records;
                 state.pending_checkpoint = None;
             }
-            InputKind::Crashed { forgets } => cluster.crash(node, *forgets, watch)?,
+            InputKind::Crashed { forgets: lost_records } => cluster.crash(node, *lost_records, watch)?,
             InputKind::Lost => cluster.apply(Choice::Lose(node), watch)?,
             InputKind::Restart => cluster.apply(Choice::Restart(node), watch)?,
             InputKind::Cut { from } => cluster.apply(Choice::Cut(*from, node), watch)?,
@@ -330,6 +342,7 @@ impl<'a, P: Scriptable<Message: DeserializeOwned>> Cursor<'a, P> {
         if state.pending_checkpoint.take() == Some(records) {
             state.durable_records = records;
         }
+
         let is_first_start = !state.has_started;
         state.has_started = true;
         state.is_in_first_start = is_first_start;
@@ -369,19 +382,20 @@ impl<'a, P: Scriptable<Message: DeserializeOwned>> Cursor<'a, P> {
             return Ok(());
         }
 
-        // Look ahead for a restart that comes before any sync or checkpoint.
-        let later_inputs = self.run.inputs[self.position + 1..].iter();
-        let records_at_restart = later_inputs.map(|input| &input.kind).find_map(|kind| match kind {
-            InputKind::Start { records } => Some(Some(*records)),
-            InputKind::Checkpointing { .. } | InputKind::Synced | InputKind::Checkpoint { .. } => Some(None),
-            _ => None,
-        });
-
         let written = cluster.node_state(node).durable_records + cluster.world.unsynced(node) as u64;
-        match records_at_restart.flatten() {
-            Some(found) if found == written => cluster.apply(Choice::Sync(node), watch),
-            _ => Ok(()),
+
+        // Look ahead for a restart that comes before any sync or checkpoint.
+        for input in &self.run.inputs[self.position + 1..] {
+            match input.kind {
+                InputKind::Start { records } if records == written => return cluster.apply(Choice::Sync(node), watch),
+                InputKind::Start { .. }
+                | InputKind::Checkpointing { .. }
+                | InputKind::Synced
+                | InputKind::Checkpoint { .. } => break,
+                _ => {}
+            }
         }
+        Ok(())
     }
 }
 
@@ -409,14 +423,14 @@ impl<P: Scriptable> Cluster<P> {
     /// Crashes a node, which loses its last `lost_records` records, or all its unsynced records if that is `None`.
     fn crash(&mut self, node: NodeId, lost_records: Option<u64>, watch: &mut dyn Watch<P>) -> Result<(), String> {
         let unsynced = self.world.unsynced(node) as u64;
-        let kept = unsynced.saturating_sub(lost_records.unwrap_or(unsynced));
-        match usize::try_from(kept) {
+        let kept_records = unsynced.saturating_sub(lost_records.unwrap_or(unsynced));
+        match usize::try_from(kept_records) {
             Ok(kept) if kept > 0 => self.apply(Choice::CrashKeeping(node, kept), watch)?,
             _ => self.apply(Choice::Crash(node), watch)?,
         }
 
         let state = self.node_state(node);
-        state.durable_records += kept;
+        state.durable_records += kept_records;
         state.unmatched_records.clear();
         state.unmatched_outputs.clear();
         Ok(())

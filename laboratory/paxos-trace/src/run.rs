@@ -1,4 +1,5 @@
-//! Parses a recorded run from a `paxos-run/1` file, which contains one JSON object per line.
+//! Parses a recorded run from a `paxos-run/1` file, which contains one JSON object per line. A `meta` line describes
+//! the cluster, and comes first and after each restart of a real node. The other lines are events.
 
 use std::{collections::BTreeMap, fmt::Write as _, io::BufRead};
 
@@ -72,9 +73,9 @@ impl Run {
 
         for line in json_lines(reader) {
             let (line_number, bytes) = line?;
-            let error_here = |what| ReadError { line: line_number, what };
-            let line: Json = match parse_json(&bytes) {
-                Ok(line) => line,
+            let error_here = |reason| ReadError { line: line_number, what: reason };
+            let json: Json = match parse_json(&bytes) {
+                Ok(json) => json,
                 Err(reason) => {
                     // Only a restart of the node, which starts with a `meta` line, may follow an incomplete line.
                     torn_line_error = Some(error_here(reason));
@@ -82,40 +83,31 @@ impl Run {
                 }
             };
 
-            match (line["ev"] == "meta", torn_line_error.take()) {
-                (true, _) => {
-                    sync_start = None;
-                    let (header, node) = parse_meta(&line).map_err(error_here)?;
-                    match &metadata {
-                        None => metadata = Some((header, node)),
-                        Some((first_header, first_node))
-                            if *first_node == node && first_header.options != header.options =>
-                        {
-                            let text = "the node restarted here with different options or a different version\nhelp: \
-                                        replay a copy of the file that ends before this line";
-                            return Err(error_here(text.to_owned()));
-                        }
-                        Some(first_metadata) if *first_metadata == (header, node) => {}
-                        Some(_) => {
-                            return Err(error_here(
-                                "from here on, the file was recorded by a different node or cluster".to_owned(),
-                            ));
-                        }
-                    }
+            let is_meta = json["ev"] == "meta";
+            if let Some(error) = torn_line_error.take()
+                && !is_meta
+            {
+                return Err(error);
+            }
+
+            if is_meta {
+                sync_start = None;
+                let new_metadata = parse_meta(&json).map_err(error_here)?;
+                match &metadata {
+                    None => metadata = Some(new_metadata),
+                    Some(first_metadata) => check_same_metadata(first_metadata, &new_metadata).map_err(error_here)?,
                 }
-                (false, Some(error)) => return Err(error),
-                (false, None) if metadata.is_none() => {
-                    let text = "expected a `meta` line, which starts every recorded run\nhelp: if this file is a \
-                                client history, check it with the `judge` command";
-                    return Err(error_here(text.to_owned()));
-                }
-                (false, None) if line["ev"] == "syncing" => sync_start = Some((inputs.len(), line["at_ns"].as_u64())),
-                (false, None) => {
-                    let input = parse_input(line_number, &line).map_err(error_here)?;
-                    match sync_start.take_if(|_| input.kind == InputKind::Synced) {
-                        Some((index, at)) => inputs.insert(index, Input { at, ..input }),
-                        None => inputs.push(input),
-                    }
+            } else if metadata.is_none() {
+                let text = "expected a `meta` line, which starts every recorded run\nhelp: if this file is a \
+                            client history, check it with the `judge` command";
+                return Err(error_here(text.to_owned()));
+            } else if json["ev"] == "syncing" {
+                sync_start = Some((inputs.len(), json["at_ns"].as_u64()));
+            } else {
+                let input = parse_input(line_number, &json).map_err(error_here)?;
+                match sync_start.take_if(|_| input.kind == InputKind::Synced) {
+                    Some((index, started_at)) => inputs.insert(index, Input { at: started_at, ..input }),
+                    None => inputs.push(input),
                 }
             }
         }
@@ -127,82 +119,102 @@ impl Run {
     }
 }
 
+/// Checks that a later `meta` line describes the same cluster and node as the first one.
+fn check_same_metadata(
+    (first_header, first_node): &(Header, Option<NodeId>),
+    (header, node): &(Header, Option<NodeId>),
+) -> Result<(), String> {
+    if first_node == node && first_header.options != header.options {
+        let text = "the node restarted here with different options or a different version\nhelp: \
+                    replay a copy of the file that ends before this line";
+        return Err(text.to_owned());
+    }
+    if first_header != header || first_node != node {
+        return Err("from here on, the file was recorded by a different node or cluster".to_owned());
+    }
+    Ok(())
+}
+
 fn parse_json(line: &[u8]) -> Result<Json, String> {
     let text = utf8(line).map_err(|error| error.what)?;
     serde_json::from_str(text).map_err(|error| json_problem(line, error))
 }
 
 /// Parses a `meta` line into the header and, for a real node's recording, that node's ID.
-fn parse_meta(line: &Json) -> Result<(Header, Option<NodeId>), String> {
-    if line["format"] != FORMAT {
-        return Err(format!("invalid format {}: expected \"{FORMAT}\"", line["format"]));
+fn parse_meta(json: &Json) -> Result<(Header, Option<NodeId>), String> {
+    if json["format"] != FORMAT {
+        return Err(format!("invalid format {}: expected \"{FORMAT}\"", json["format"]));
     }
 
-    let members = line["members"].as_array().ok_or("invalid `members`: expected a list")?;
+    let members = json["members"].as_array().ok_or("invalid `members`: expected a list")?;
     let member_ids: Option<Vec<NodeId>> = members.iter().map(parse_node_id).collect();
     let count = members.len();
-    if member_ids.is_none_or(|ids| !ids.iter().map(|id| usize::from(id.0)).eq(1..=count)) {
-        return Err(format!("invalid `members` {}: expected n1 to n{count}", line["members"]));
+    let is_consecutive = member_ids.is_some_and(|ids| ids.iter().map(|&NodeId(id)| usize::from(id)).eq(1..=count));
+    if !is_consecutive {
+        return Err(format!("invalid `members` {}: expected n1 to n{count}", json["members"]));
     }
 
     // A run's header holds the same information as a script's, so rewrite it in that syntax and reuse the script
     // parser.
-    let mut header_text = format!("protocol {}\nnodes {count}\n", string_field(line, "protocol")?);
-    _ = writeln!(header_text, "quorums {}\ndisk {}", string_field(line, "quorums")?, string_field(line, "disk")?);
-    _ = writeln!(header_text, "loopback {}", string_field(line, "loopback")?);
+    let mut header_text = format!("protocol {}\nnodes {count}\n", string_field(json, "protocol")?);
+    _ = writeln!(header_text, "quorums {}\ndisk {}", string_field(json, "quorums")?, string_field(json, "disk")?);
+    _ = writeln!(header_text, "loopback {}", string_field(json, "loopback")?);
+
     let options: BTreeMap<String, u64> =
-        serde_json::from_value(line["options"].clone()).map_err(|error| format!("invalid `options`: {error}"))?;
+        serde_json::from_value(json["options"].clone()).map_err(|error| format!("invalid `options`: {error}"))?;
     for (option, value) in &options {
         _ = writeln!(header_text, "option {option} {value}");
     }
-    if !line["mutant"].is_null() {
-        _ = writeln!(header_text, "mutant {}", string_field(line, "mutant")?);
+    if !json["mutant"].is_null() {
+        _ = writeln!(header_text, "mutant {}", string_field(json, "mutant")?);
     }
+
     let header = Script::parse(&header_text).map_err(|error| error.to_string())?.header;
 
-    if line["node"].is_null() {
+    if json["node"].is_null() {
         return Ok((header, None));
     }
-    let node = parse_node_id(&line["node"]).ok_or("invalid `node`: expected a name such as \"n1\"")?;
+    let node = parse_node_id(&json["node"]).ok_or("invalid `node`: expected a name such as \"n1\"")?;
     Ok((header, Some(node)))
 }
 
 /// Parses a line that describes an event.
-fn parse_input(line_number: usize, line: &Json) -> Result<Input, String> {
-    let node = parse_node_id(&line["node"]).ok_or("invalid or missing `node`: expected a name such as \"n1\"")?;
-    let from = || parse_node_id(&line["from"]).ok_or("invalid or missing `from`: expected a name such as \"n1\"");
-    let message = || line.get("message").cloned().ok_or("`message` is missing");
-    let records = || line["records"].as_u64().ok_or("invalid or missing `records`: expected a number");
+fn parse_input(line_number: usize, json: &Json) -> Result<Input, String> {
+    let node = parse_node_id(&json["node"]).ok_or("invalid or missing `node`: expected a name such as \"n1\"")?;
+    let from = || parse_node_id(&json["from"]).ok_or("invalid or missing `from`: expected a name such as \"n1\"");
+    let message = || json.get("message").cloned().ok_or("`message` is missing");
+    let records = || json["records"].as_u64().ok_or("invalid or missing `records`: expected a number");
 
-    let kind = match string_field(line, "ev")? {
+    let kind = match string_field(json, "ev")? {
         "start" => InputKind::Start { records: records()? },
         "receive" => InputKind::Receive { from: from()?, message: message()? },
-        "timeout" => InputKind::Timeout { timer: string_field(line, "timer")?.to_owned() },
-        "request" => InputKind::Request { request: string_field(line, "request")?.to_owned() },
+        "timeout" => InputKind::Timeout { timer: string_field(json, "timer")?.to_owned() },
+        "request" => InputKind::Request { request: string_field(json, "request")?.to_owned() },
         "synced" => InputKind::Synced,
         "checkpointing" => InputKind::Checkpointing { records: records()? },
         "checkpoint" => InputKind::Checkpoint { records: records()? },
-        "crashed" => InputKind::Crashed { forgets: line["forgets"].as_u64() },
+        "crashed" => InputKind::Crashed { forgets: json["forgets"].as_u64() },
         "lost" => InputKind::Lost,
         "restart" => InputKind::Restart,
         "dropped" => InputKind::Dropped { from: from()?, message: message()? },
         "duplicated" => InputKind::Duplicated { from: from()?, message: message()? },
         "cut" => InputKind::Cut { from: from()? },
         "healed" => InputKind::Healed { from: from()? },
-        "wrote" => InputKind::Wrote { text: string_field(line, "text")?.to_owned() },
-        "told" => InputKind::Told { text: string_field(line, "text")?.to_owned() },
+        "wrote" => InputKind::Wrote { text: string_field(json, "text")?.to_owned() },
+        "told" => InputKind::Told { text: string_field(json, "text")?.to_owned() },
         other => return Err(format!("unknown event {other:?}")),
     };
-    Ok(Input { line: line_number, at: line["at_ns"].as_u64(), node, kind })
+    Ok(Input { line: line_number, at: json["at_ns"].as_u64(), node, kind })
 }
 
-fn string_field<'a>(line: &'a Json, name: &str) -> Result<&'a str, String> {
-    line[name].as_str().ok_or_else(|| format!("invalid or missing `{name}`: expected a string"))
+fn string_field<'a>(json: &'a Json, name: &str) -> Result<&'a str, String> {
+    json[name].as_str().ok_or_else(|| format!("invalid or missing `{name}`: expected a string"))
 }
 
 /// Parses a node's name, such as `"n1"`.
 fn parse_node_id(value: &Json) -> Option<NodeId> {
-    NodeId::try_from(value.as_str()?.strip_prefix('n')?.parse::<u8>().ok()?).ok()
+    let number: u8 = value.as_str()?.strip_prefix('n')?.parse().ok()?;
+    NodeId::try_from(number).ok()
 }
 
 /// The error returned for a file that isn't a valid recording. Its line number is 0 if it concerns the whole file.

@@ -31,9 +31,9 @@ use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
 use paxos_sim::{Happening, Packet, SlotVoters, Watch};
 
-use canvas::{Canvas, Departure};
+use canvas::{Canvas, Departure, NodeStatus};
 
-/// A [`Watch`] that draws a space-time diagram as a run progresses.
+/// An observer ([`Watch`]) that draws a space-time diagram as a run progresses. `M` is the protocol's message type.
 #[derive(Clone, Debug)]
 pub struct SpaceTime<M> {
     /// For each message in flight, where each of its copies was sent, oldest first.
@@ -60,9 +60,9 @@ impl<M: Ord> SpaceTime<M> {
     /// Like [`with_votes`](Self::with_votes), but also supports a log whose membership changes.
     #[must_use]
     pub fn with_voters(nodes: NodeSet, voters: SlotVoters, is_log: bool) -> Self {
-        let mut drawing = Self::new(nodes);
-        drawing.canvas.enable_vote_marks(voters, is_log);
-        drawing
+        let mut diagram = Self::new(nodes);
+        diagram.canvas.enable_vote_marks(voters, is_log);
+        diagram
     }
 
     /// Adds a row at the end of the diagram that names the invariant that the run violates.
@@ -82,7 +82,8 @@ impl<M: Ord> SpaceTime<M> {
     where
         M: Display,
     {
-        // Group the messages that are still in flight by link, leaving out routine heartbeats.
+        // Group the messages that are still in flight by link, leaving out routine heartbeats (those without an
+        // effect).
         let mut undelivered: Vec<(NodeId, NodeId, Vec<String>)> = Vec::new();
         for (Packet { from, to, message }, copies) in &self.in_flight {
             self.canvas.has_omitted_messages |= copies.iter().any(|copy| copy.is_routine);
@@ -90,9 +91,11 @@ impl<M: Ord> SpaceTime<M> {
                 continue;
             }
 
-            match undelivered.last_mut().filter(|link| (link.0, link.1) == (*from, *to)) {
-                Some((.., texts)) => texts.push(message.to_string()),
-                None => undelivered.push((*from, *to, vec![message.to_string()])),
+            match undelivered.last_mut() {
+                Some((sender, recipient, texts)) if (*sender, *recipient) == (*from, *to) => {
+                    texts.push(message.to_string())
+                }
+                _ => undelivered.push((*from, *to, vec![message.to_string()])),
             }
         }
 
@@ -103,9 +106,11 @@ impl<M: Ord> SpaceTime<M> {
     /// message is being duplicated.
     fn take_departure(&mut self, packet: &Packet<M>) -> Departure {
         let is_duplicating = std::mem::take(&mut self.is_duplicating);
-        let copies = self.in_flight.get_mut(packet);
-        let oldest =
-            copies.and_then(|copies| if is_duplicating { copies.front().copied() } else { copies.pop_front() });
+        let oldest = match self.in_flight.get_mut(packet) {
+            Some(copies) if is_duplicating => copies.front().copied(),
+            Some(copies) => copies.pop_front(),
+            None => None,
+        };
         oldest.unwrap_or(Departure { y: self.canvas.next_y, is_routine: false })
     }
 }
@@ -136,7 +141,7 @@ where
             Happening::Synced(node) => self.canvas.start_step(node, "▣", "note", "disk synced"),
             Happening::Told(node, output) => self.canvas.on_output(node, &output.to_string()),
             Happening::Crashed(node, lost_records) => {
-                self.canvas.set_node_up(node, false);
+                self.canvas.set_node_status(node, NodeStatus::Down);
                 let suffix = match lost_records {
                     0 => "",
                     1 => ", last record lost",
@@ -146,7 +151,7 @@ where
             }
             Happening::Lost(node) => self.canvas.start_step(node, "✗", "bad", "disk lost"),
             Happening::Restarted(node, _) => {
-                self.canvas.set_node_up(node, true);
+                self.canvas.set_node_status(node, NodeStatus::Up);
                 self.canvas.start_step(node, "○", "", "restart");
             }
             Happening::Cut(from, to) => self.canvas.start_step(to, "╱", "bad", &format!("link from {from} cut")),
@@ -154,8 +159,8 @@ where
             Happening::Fact(node, Fact::Voted { slot, vote: Vote { ballot, value } }) => {
                 self.canvas.on_vote(node, *slot, *ballot, value.to_string());
             }
-            Happening::Fact(node, Fact::VotedAll { ballot, from, values }) => {
-                for (slot, value) in (from.0..).map(Slot).zip(values) {
+            Happening::Fact(node, Fact::VotedAll { ballot, from: Slot(first_slot), values }) => {
+                for (slot, value) in (*first_slot..).map(Slot).zip(values) {
                     self.canvas.on_vote(node, slot, *ballot, value.to_string());
                 }
             }

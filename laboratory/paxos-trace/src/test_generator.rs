@@ -1,4 +1,5 @@
-//! Generates the source code of a Rust test that replays a run.
+//! Generates the source code of a Rust test that replays a *script*, the text form of a run. The test's template is in
+//! `test.txt`.
 
 use std::fmt::Write as _;
 
@@ -27,18 +28,21 @@ pub fn rust_test(
         _ = writeln!(source, "use {path};");
     }
 
-    // A raw string ends at the first quote that is followed by as many `#` as it started with, so the delimiter needs
-    // more of them than follow any quote in the script.
-    let max_hashes = script.split('"').skip(1).map(|rest| rest.len() - rest.trim_start_matches('#').len()).max();
-    let hashes = "#".repeat(1 + max_hashes.unwrap_or(0));
-    let script = format!("r{hashes}\"{script}\"{hashes}");
+    let test_function = format!(
+        include_str!("test.txt"),
+        script = raw_string_literal(script),
+        process = process_type,
+        make = constructor,
+        judged = invariants
+    );
+    source + &test_function
+}
 
-    source
-        + &format!(
-            include_str!("test.txt"),
-            script = script,
-            process = process_type,
-            make = constructor,
-            judged = invariants
-        )
+fn raw_string_literal(script: &str) -> String {
+    // A raw string ends at the first quote that is followed by as many `#` as it started with, so the delimiter
+    // needs more of them than follow any quote in the script.
+    let count_leading_hashes = |text: &str| text.len() - text.trim_start_matches('#').len();
+    let max_hashes = script.split('"').skip(1).map(count_leading_hashes).max().unwrap_or(0);
+    let hashes = "#".repeat(1 + max_hashes);
+    format!("r{hashes}\"{script}\"{hashes}")
 }

@@ -19,6 +19,7 @@ pub(super) fn fuzz(bytes: &[u8]) {
 
 pub(super) fn seeds() -> Vec<Seed> {
     let seeds: Vec<Seed> = corpus_seeds!("certificates": "node", "chain", "version-1");
+    // `check_certificates` returns the number of certificates that it could read.
     assert!(seeds.iter().all(|(_, der)| check_certificates(der) > 0), "a seed is not a certificate");
     seeds
 }

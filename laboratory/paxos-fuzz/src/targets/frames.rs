@@ -1,4 +1,4 @@
-//! Fuzzes the decoder that splits a byte stream into frames.
+//! Fuzzes the `paxos-codec` decoder that splits a byte stream into frames, each of which carries one payload.
 //!
 //! Properties:
 //!
@@ -8,11 +8,12 @@
 
 use paxos_codec::{FrameError, Frames};
 
-use super::{Seed, encode, frame, read_in_chunks, seed};
+use super::{Seed, check_chunked_read, encode, frame, seed};
 
 pub(super) fn fuzz(bytes: &[u8]) {
-    read_in_chunks(1, |chunk_size| decode_frames(bytes, chunk_size));
-    let (payloads, _) = read_in_chunks(7, |chunk_size| decode_frames(bytes, chunk_size));
+    // Read byte by byte, and then with an odd chunk size, so that chunks end in the middle of frames.
+    check_chunked_read(1, |chunk_size| decode_frames(bytes, chunk_size));
+    let (payloads, _) = check_chunked_read(7, |chunk_size| decode_frames(bytes, chunk_size));
 
     let reencoded: Vec<u8> = payloads.iter().flat_map(|payload| frame(payload)).collect();
     assert_eq!(reencoded, bytes[..reencoded.len()], "re-encoding the decoded frames produced different bytes");
@@ -23,7 +24,8 @@ fn decode_frames(bytes: &[u8], chunk_size: usize) -> (Vec<Vec<u8>>, Option<Frame
     let mut frames = Frames::new();
     let mut payloads = Vec::new();
 
-    for mut unread in bytes.chunks(chunk_size.min(bytes.len()).max(1)) {
+    let chunk_size = chunk_size.min(bytes.len()).max(1);
+    for mut unread in bytes.chunks(chunk_size) {
         loop {
             match frames.pull(&mut unread) {
                 Ok(Some(payload)) => payloads.push(payload.to_vec()),
@@ -43,6 +45,7 @@ fn decode_frames(bytes: &[u8], chunk_size: usize) -> (Vec<Vec<u8>>, Option<Frame
 pub(super) fn seeds() -> Vec<Seed> {
     let two_frames = ["prepare", "accept"].map(|word| frame(&encode(&word))).concat();
     let truncated = two_frames[..two_frames.len() - 3].to_vec();
+
     vec![
         seed("two", two_frames),
         seed("empty", frame(&[])),

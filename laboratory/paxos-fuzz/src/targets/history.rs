@@ -18,16 +18,18 @@ pub(super) fn fuzz(bytes: &[u8]) {
     let reparsed = read_history(written.as_slice()).expect("the written history can be read");
     assert_eq!(reparsed, history, "the history changed when it was written and read back");
 
-    let verdict = judge_within(&history, MAX_CHECKER_MEMORY_BYTES);
+    let forward_result = judge_within(&history, MAX_CHECKER_MEMORY_BYTES);
     let reversed_history: Vec<_> = history.into_iter().rev().collect();
-    match (verdict, judge_within(&reversed_history, MAX_CHECKER_MEMORY_BYTES)) {
-        (Err(_), Err(_)) => {} // the errors can differ if several operations overlap
+    let reversed_result = judge_within(&reversed_history, MAX_CHECKER_MEMORY_BYTES);
+
+    match (forward_result, reversed_result) {
+        // The checker rejects an invalid history in either order, though not always with the same error.
+        (Err(_), Err(_)) => {}
         (Ok(forward), Ok(reversed)) => {
-            let (forward, reversed) = (is_linearizable(&forward), is_linearizable(&reversed));
-            assert!(
-                forward.is_none() || reversed.is_none() || forward == reversed,
-                "the verdict depends on the order of the lines"
-            );
+            let forward_answer = is_linearizable(&forward);
+            let reversed_answer = is_linearizable(&reversed);
+            let has_given_up = forward_answer.is_none() || reversed_answer.is_none();
+            assert!(has_given_up || forward_answer == reversed_answer, "the verdict depends on the order of the lines");
         }
         (forward, reversed) => panic!("the verdict depends on the order of the lines: {forward:?}, {reversed:?}"),
     }

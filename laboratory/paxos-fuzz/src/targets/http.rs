@@ -9,10 +9,11 @@
 
 use paxos_node::{heard_by_http_server, http::Request};
 
-use super::{Seed, read_in_chunks, seed};
+use super::{Seed, check_chunked_read, seed};
 
 pub(super) fn fuzz(bytes: &[u8]) {
     for max_body_bytes in [0, 64] {
+        // Unpack the request into a tuple, so that the results for two chunk sizes can be compared.
         let check_and_unpack = |request: Request<'_>| {
             check_request(&request, max_body_bytes);
             (request.method, request.path, request.headers, request.body)
@@ -22,7 +23,8 @@ pub(super) fn fuzz(bytes: &[u8]) {
         };
 
         // Derive the chunk size from the input's length, so that it varies between inputs.
-        if let Some(Err(status)) = read_in_chunks(1 + bytes.len() % 61, parse) {
+        let chunk_size = 1 + bytes.len() % 61;
+        if let Some(Err(status)) = check_chunked_read(chunk_size, parse) {
             assert!(status.starts_with('4'), "the request was rejected with {status} instead of a 4xx status");
         }
     }
@@ -33,6 +35,7 @@ fn check_request(request: &Request<'_>, max_body_bytes: usize) {
     let declared_length = request.headers.get("content-length").filter(|_| max_body_bytes > 0);
     assert_eq!(declared_length.map_or(Ok(0), |length| length.parse()), Ok(request.body.len()));
     assert!(request.body.len() <= max_body_bytes);
+
     assert!(!request.method.is_empty() && !request.path.is_empty() && !request.path.contains('?'));
     assert!(request.headers.keys().all(|name| *name == name.to_lowercase()));
 }

@@ -4,27 +4,27 @@
 //!
 //! - The filter's output is the same however the stream is split into chunks.
 //! - Each call produces a bounded amount of output, and the filter never buffers more bytes than it has received.
-//! - Each request's headers are passed on in a single frame that `h2` accepts. An independent HPACK decoder can read
-//!   them without a dynamic table, and they contain only printable characters.
+//! - Each request's headers are passed on in a single frame that `h2` accepts. An independent decoder for HPACK
+//!   (HTTP/2's header compression) can read them without a dynamic table, and they contain only printable characters.
 
 use httlib_hpack::{Decoder, Encoder};
 use prost::bytes::Bytes;
 
-use super::{Seed, read_in_chunks, seed};
+use super::{Seed, check_chunked_read, seed};
 use crate::frames::{Frames, TURN};
 
 pub(super) fn fuzz(bytes: &[u8]) {
     let stream = [PREFACE, bytes].concat();
     // Derive the chunk size from the input's length, so that it varies between inputs.
-    let Some(output) = read_in_chunks(1 + bytes.len() % 61, |chunk_size| run_filter(&stream, chunk_size)) else {
-        return;
-    };
+    let chunk_size = 1 + bytes.len() % 61;
+    let filtered = check_chunked_read(chunk_size, |chunk_size| run_filter(&stream, chunk_size));
+    let Some(output) = filtered else { return };
 
     // Each frame starts with a 9-byte header: a 24-bit length, the type, the flags and the stream ID.
     let mut rest = output.strip_prefix(PREFACE).expect("the filter should pass the preface unchanged");
-    while let Some((&[high, middle, low, kind, flags, ..], after_header)) = rest.split_first_chunk::<9>() {
+    while let Some((&[high, middle, low, frame_type, flags, ..], after_header)) = rest.split_first_chunk::<9>() {
         let length = u32::from_be_bytes([0, high, middle, low]) as usize;
-        if kind == HEADERS {
+        if frame_type == HEADERS {
             assert_eq!(flags & !END_STREAM, END_HEADERS);
             check_headers(after_header.get(..length).expect("the filter should pass only complete headers"));
         }
@@ -42,11 +42,13 @@ fn run_filter(stream: &[u8], chunk_size: usize) -> Option<Vec<u8>> {
         while !unread.is_empty() {
             let mut new_output = Vec::new();
             filter.translate(&mut unread, &mut new_output).ok()?;
+            // `TURN` is the number of bytes that the server reads from one connection before it serves the others.
             assert!(new_output.len() < 2 * TURN && filter.held() <= stream.len());
             output.extend(new_output);
         }
     }
 
+    // If a request's headers are complete, the filter must have passed something on.
     assert!(!filter.has_request() || output.len() > PREFACE.len());
     Some(output)
 }
@@ -68,10 +70,10 @@ fn check_headers(block: &[u8]) {
 
 pub(super) fn seeds() -> Vec<Seed> {
     let mut encoder = Encoder::default();
-    let mut encode_headers = |flags: u8| {
+    let mut encode_headers = |encoder_flags: u8| {
         let mut block = Vec::new();
         for (name, value) in GRPC_HEADERS {
-            encoder.encode((Vec::from(name), Vec::from(value), flags), &mut block).expect("a field is short");
+            encoder.encode((Vec::from(name), Vec::from(value), encoder_flags), &mut block).expect("a field is short");
         }
         block
     };
@@ -84,8 +86,9 @@ pub(super) fn seeds() -> Vec<Seed> {
 
     let grpc_call = |block: &[u8]| [frame(HEADERS, END_HEADERS, block), frame(DATA, END_STREAM, &[0; 5])].concat();
     // The payload has a padding length of 2, five bytes of priority, the start of the block, and the padding.
-    let padded = [&[2, 0, 0, 0, 0, 9], &plain_block[..20], &[0, 0]].concat();
-    let continued = [frame(HEADERS, PADDED | PRIORITY, &padded), frame(CONTINUATION, END_HEADERS, &plain_block[20..])];
+    let padded_payload = [&[2, 0, 0, 0, 0, 9], &plain_block[..20], &[0, 0]].concat();
+    let split_headers =
+        [frame(HEADERS, PADDED | PRIORITY, &padded_payload), frame(CONTINUATION, END_HEADERS, &plain_block[20..])];
 
     vec![
         seed("plain", [frame(SETTINGS, 0, &[]), grpc_call(&plain_block), frame(DATA, 0, &[])].concat()),
@@ -95,13 +98,15 @@ pub(super) fn seeds() -> Vec<Seed> {
             "smaller-table",
             [grpc_call(&first_block), grpc_call(&[0x3f, 0x21, 0xbe]), grpc_call(&[0x20, 0x83])].concat(),
         ),
-        seed("continued", continued.concat()),
+        seed("continued", split_headers.concat()),
     ]
 }
 
 /// Encodes an HTTP/2 frame on stream 1.
-fn frame(kind: u8, flags: u8, payload: &[u8]) -> Vec<u8> {
-    [&(payload.len() as u32).to_be_bytes()[1..], &[kind, flags, 0, 0, 0, 1], payload].concat()
+fn frame(frame_type: u8, flags: u8, payload: &[u8]) -> Vec<u8> {
+    let length = (payload.len() as u32).to_be_bytes();
+    let stream_id = [0, 0, 0, 1];
+    [&length[1..], &[frame_type, flags], &stream_id, payload].concat()
 }
 
 /// The headers of a gRPC call to etcd's `Put` method.

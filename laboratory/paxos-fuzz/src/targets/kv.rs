@@ -24,8 +24,8 @@ pub(super) fn fuzz_batch(bytes: &[u8]) {
     let batch = Batch::from(Bytes::from(bytes));
     assert!(batch.is_empty() || !batch.to_string().is_empty());
 
-    let decoded: Vec<_> = batch.commands().collect();
-    let all_commands: Result<Vec<Command<&[u8]>>, Failure> = decoded.iter().cloned().collect();
+    let decode_results: Vec<_> = batch.commands().collect();
+    let all_commands: Result<Vec<Command<&[u8]>>, Failure> = decode_results.iter().cloned().collect();
     if let Ok(commands) = all_commands {
         let owned_commands: Vec<Command> = commands.iter().map(to_owned_command).collect();
         assert_eq!(Batch::of(&owned_commands), batch, "re-encoding the decoded commands produced different bytes");
@@ -34,17 +34,17 @@ pub(super) fn fuzz_batch(bytes: &[u8]) {
     // Applying the batch must report exactly the commands that couldn't be decoded as unreadable.
     let entry = Entry::Command(batch.clone());
     let mut machine = Machine::new();
-    let mut is_unreadable = Vec::new();
+    let mut unreadable_flags = Vec::new();
     machine.apply(machine.applied(), &entry, |outcome| {
-        is_unreadable.push(matches!(outcome, Outcome::Failed(Failure::Unreadable)));
+        unreadable_flags.push(matches!(outcome, Outcome::Failed(Failure::Unreadable)));
     });
-    assert_eq!(is_unreadable, decoded.iter().map(Result::is_err).collect::<Vec<_>>());
+    assert_eq!(unreadable_flags, decode_results.iter().map(Result::is_err).collect::<Vec<_>>());
 
     // A machine that is restored from a snapshot must behave like the original.
     let mut restored = Machine::restore(&machine.snapshot()).expect("the snapshot was just created");
     assert!(restored == machine, "restoring a snapshot produced a different state");
-    for machine in [&mut machine, &mut restored] {
-        machine.apply(machine.applied(), &entry, drop);
+    for replica in [&mut machine, &mut restored] {
+        replica.apply(replica.applied(), &entry, drop);
     }
     assert!(
         restored == machine && restored.digest() == machine.digest(),
@@ -98,15 +98,16 @@ pub(super) fn fuzz_snapshot(body: &[u8]) {
     };
     assert_eq!(machine.snapshot(), snapshot, "re-encoding the restored snapshot produced different bytes");
 
-    let digest = machine.digest();
+    let original_digest = machine.digest();
     let session_count = machine.sessions();
-    assert_eq!(Machine::restore(&snapshot).map(|restored| restored.digest()), Ok(digest));
+    assert_eq!(Machine::restore(&snapshot).map(|restored| restored.digest()), Ok(original_digest));
 
+    // The restored state must still be able to execute commands.
     let mut outcome_count = 0;
     machine.apply(machine.applied(), &Entry::Command(Batch::of(&sample_commands())), |_| outcome_count += 1);
     assert_eq!(outcome_count, sample_commands().len());
     assert!(
-        session_count <= machine.sessions() && machine.digest() != digest,
+        session_count <= machine.sessions() && machine.digest() != original_digest,
         "the commands should have added or replaced a session"
     );
 }
@@ -124,17 +125,15 @@ pub(super) fn snapshot_seeds() -> Vec<Seed> {
     }
     let two_sessions = snapshot_body(&machine);
 
-    // A snapshot starts with 8 magic bytes, a 2-byte version and four `u64`s, followed by the sessions. Overwrite the
-    // first session's ID to break their order, since another order would be a second encoding of the same state.
+    // Overwrite the first session's ID to break the sessions' order. This must be rejected, since another order would
+    // be a second encoding of the same state.
     let mut out_of_order = two_sessions.clone();
-    let first_id_offset = 8 + 2 + 4 * 8;
-    out_of_order[first_id_offset..first_id_offset + 8].copy_from_slice(&2_u64.to_le_bytes());
+    overwrite_u64(&mut out_of_order, FIRST_SESSION_OFFSET, 2);
 
-    // The first two `u64`s are the numbers of applied slots and commands.
     let mut max_commands = empty.clone();
-    max_commands[18..26].copy_from_slice(&u64::MAX.to_le_bytes());
+    overwrite_u64(&mut max_commands, COMMAND_COUNT_OFFSET, u64::MAX);
     let mut max_slots = empty.clone();
-    max_slots[10..18].copy_from_slice(&u64::MAX.to_le_bytes());
+    overwrite_u64(&mut max_slots, SLOT_COUNT_OFFSET, u64::MAX);
 
     vec![
         seed("empty", empty),
@@ -145,7 +144,17 @@ pub(super) fn snapshot_seeds() -> Vec<Seed> {
     ]
 }
 
-/// Returns the machine's snapshot without the hash at its end.
+// A snapshot starts with 8 magic bytes, a 2-byte version and four `u64`s, followed by the sessions. The first two
+// `u64`s are the numbers of applied slots and commands.
+const SLOT_COUNT_OFFSET: usize = 8 + 2;
+const COMMAND_COUNT_OFFSET: usize = SLOT_COUNT_OFFSET + 8;
+const FIRST_SESSION_OFFSET: usize = SLOT_COUNT_OFFSET + 4 * 8;
+
+fn overwrite_u64(bytes: &mut [u8], offset: usize, value: u64) {
+    bytes[offset..offset + 8].copy_from_slice(&value.to_le_bytes());
+}
+
+/// Returns the machine's snapshot without the 8-byte hash at its end.
 fn snapshot_body(machine: &Machine) -> Vec<u8> {
     let snapshot = machine.snapshot();
     snapshot.as_slice()[..snapshot.len() - 8].to_vec()

@@ -4,7 +4,7 @@
 //! cluster has a key, the caller then sends a proof, and the node admits or rejects it. Requests, peer messages and
 //! responses follow. `paxos-node/src/link/hello.rs` describes the handshake's wire format.
 //!
-//! Properties of all three targets:
+//! Properties of all three targets (the handshake, requests and responses):
 //!
 //! - However the stream is split into chunks, the reader finds the same number of values and the same error.
 //! - Re-encoding a decoded request or response gives the same bytes.
@@ -21,7 +21,9 @@ use paxos_messages::{Ballot, Bytes, Slot, multi::Message};
 use paxos_node::{Heard, Identity, Key, heard_by_client, heard_by_node};
 use paxos_process::NodeId;
 
-use super::{Seed, encode, encode_seeds, length_prefixed, parse_request, read_in_chunks, round_trip, seed, to_frames};
+use super::{
+    Seed, check_chunked_read, encode, encode_seeds, length_prefixed, parse_request, round_trip, seed, to_frames,
+};
 
 pub(super) fn fuzz_handshake(input: &[u8]) {
     let identity = node_identity();
@@ -29,19 +31,18 @@ pub(super) fn fuzz_handshake(input: &[u8]) {
 
     for stream in [input, &to_frames(input)] {
         // The input comes from a caller and is read by a node.
-        read_in_chunks(5, |chunk_size| feed_node(&identity, None, stream, chunk_size));
+        check_chunked_read(5, |chunk_size| feed_node(&identity, None, stream, chunk_size));
         let outcome = feed_node(&identity, Some(&key), stream, 100);
         assert!(!outcome.admitted && outcome.values == 0, "a caller without the key was admitted: {outcome:?}");
+
         let rejection = outcome.wrong.unwrap_or_default();
         let reveals_cluster = rejection.contains(&identity.cluster) || rejection.contains(&identity.membership);
         assert!(!reveals_cluster, "a caller without the key was told {rejection:?}");
 
         // The input comes from a node and is read by a client.
-        read_in_chunks(5, |chunk_size| heard_by_client::<Reply>(None, stream, chunk_size));
-        assert!(
-            !heard_by_client::<Reply>(Some(&key), stream, 100).admitted,
-            "a client accepted a node without the key"
-        );
+        check_chunked_read(5, |chunk_size| heard_by_client::<Reply>(None, stream, chunk_size));
+        let client_outcome = heard_by_client::<Reply>(Some(&key), stream, 100);
+        assert!(!client_outcome.admitted, "a client accepted a node without the key");
     }
 }
 
@@ -63,15 +64,17 @@ fn node_identity() -> Identity {
 /// fields. The `requests` target fails if nodes stop accepting this version.
 fn encode_hello(is_peer: bool, has_key: bool) -> Vec<u8> {
     const VERSION: u16 = 7;
+    const PEER_ROLE: u32 = 0;
+    const CLIENT_ROLE: u32 = 1;
+
     let identity = node_identity();
     let nonce = [9_u8; 32];
     let common_fields = (VERSION, &identity.cluster, has_key, nonce);
 
-    // The next field is the caller's role: 0 for a peer and 1 for a client.
     if is_peer {
-        encode(&(common_fields, 0_u32, NodeId(2), NodeId(1), &identity.membership, &identity.protocol))
+        encode(&(common_fields, PEER_ROLE, NodeId(2), NodeId(1), &identity.membership, &identity.protocol))
     } else {
-        encode(&(common_fields, 1_u32))
+        encode(&(common_fields, CLIENT_ROLE))
     }
 }
 
@@ -83,7 +86,7 @@ const WITHOUT_KEY: bool = false;
 
 pub(super) fn handshake_seeds() -> Vec<Seed> {
     let proof = encode(&[3_u8; 32]);
-    // `Ok`, the node's ID, a flag that says that it has a key, its nonce and its proof.
+    // The fields are `Ok`, the node's ID, a flag that says that it has a key, its nonce and its proof.
     let challenge_with_key = encode(&(0_u32, NodeId(1), 1_u8, [3_u8; 32], [4_u8; 32]));
     let admission = encode(&Ok::<(), String>(()));
 
@@ -107,7 +110,7 @@ pub(super) fn fuzz_requests(input: &[u8]) {
     for is_peer in [CLIENT, PEER] {
         let hello = to_frames(&length_prefixed(&[encode_hello(is_peer, WITHOUT_KEY)]));
         let stream = [hello, to_frames(input)].concat();
-        let outcome = read_in_chunks(11, |chunk_size| feed_node(&identity, None, &stream, chunk_size));
+        let outcome = check_chunked_read(11, |chunk_size| feed_node(&identity, None, &stream, chunk_size));
         assert!(outcome.admitted, "a valid handshake was rejected: {outcome:?}");
     }
 }
@@ -123,9 +126,14 @@ pub(super) fn request_seeds() -> Vec<Seed> {
         ("status", "status"),
     ];
 
-    let payloads: Vec<_> = (1_u64..).zip(requests).map(|(id, (_, text))| encode(&(id, parse_request(text)))).collect();
-    let mut seeds: Vec<_> =
-        requests.iter().zip(&payloads).map(|((name, _), bytes)| seed(name, bytes.as_slice())).collect();
+    // Each request is sent with an ID. It is a seed on its own, and also part of the two combined seeds.
+    let mut seeds = Vec::new();
+    let mut payloads = Vec::new();
+    for (id, (name, text)) in (1_u64..).zip(requests) {
+        let payload = encode(&(id, parse_request(text)));
+        seeds.push(seed(name, payload.as_slice()));
+        payloads.push(payload);
+    }
     seeds.push(seed("seven-in-a-frame", length_prefixed(&[payloads.concat()])));
     seeds.push(seed("seven-frames", length_prefixed(&payloads)));
 
@@ -139,7 +147,7 @@ pub(super) fn fuzz_responses(input: &[u8]) {
     round_trip::<Reply>(input);
 
     let stream = [to_frames(&length_prefixed(&[challenge_without_key()])), to_frames(input)].concat();
-    let outcome = read_in_chunks(11, |chunk_size| heard_by_client::<Reply>(None, &stream, chunk_size));
+    let outcome = check_chunked_read(11, |chunk_size| heard_by_client::<Reply>(None, &stream, chunk_size));
     assert!(outcome.admitted, "a valid greeting was rejected: {outcome:?}");
 }
 
@@ -162,15 +170,21 @@ pub(super) fn response_seeds() -> Vec<Seed> {
 
     let mut seeds = encode_seeds(&replies);
 
-    // On a connection, each response starts with its kind: 0 is a reply, 1 is "busy", 3 closes the connection and 4 is
-    // a withheld reply. The request's ID or the reason for closing follows.
-    let encode_response = |(id, (_, reply)): (u64, &(&str, Reply))| encode(&(0_u32, id, reply));
-    seeds.push(seed("all-in-frames", length_prefixed(&(1..).zip(&replies).map(encode_response).collect::<Vec<_>>())));
-    seeds.push(seed("busy", length_prefixed(&[encode(&(1_u32, 5_u64))])));
-    seeds.push(seed("withheld", length_prefixed(&[encode(&(4_u32, 5_u64))])));
-    seeds.push(seed("farewell", length_prefixed(&[encode(&(3_u32, "bye"))])));
+    // On a connection, each response starts with its kind. The request's ID or the reason for closing follows.
+    let encode_response = |(id, (_, reply)): (u64, &(&str, Reply))| encode(&(REPLY_KIND, id, reply));
+    let responses: Vec<_> = (1..).zip(&replies).map(encode_response).collect();
+    let request_id = 5_u64;
+    seeds.push(seed("all-in-frames", length_prefixed(&responses)));
+    seeds.push(seed("busy", length_prefixed(&[encode(&(BUSY_KIND, request_id))])));
+    seeds.push(seed("withheld", length_prefixed(&[encode(&(WITHHELD_REPLY_KIND, request_id))])));
+    seeds.push(seed("farewell", length_prefixed(&[encode(&(CLOSE_KIND, "bye"))])));
     seeds
 }
+
+const REPLY_KIND: u32 = 0;
+const BUSY_KIND: u32 = 1;
+const CLOSE_KIND: u32 = 3;
+const WITHHELD_REPLY_KIND: u32 = 4;
 
 #[cfg(test)]
 mod tests {

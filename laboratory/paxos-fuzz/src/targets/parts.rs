@@ -23,29 +23,27 @@ use super::{Seed, seed};
 pub(super) fn fuzz(input: &[u8]) {
     let mut replica = new_replica();
     let mut restarted = new_replica();
-    let mut received = BTreeMap::new();
+    let mut received_bytes = BTreeMap::new();
     let mut out = Effects::new();
 
     for part in decode_parts(input) {
-        record_received(&part, &mut received);
+        record_received(&part, &mut received_bytes);
         let message = Message::Snapshot(part.clone());
         replica.step(Event::Receive { from: NodeId(2), message }, &mut out);
 
         for output in &out.outputs {
             if let Output::Installed { upto, state } = output {
-                assert_eq!(
-                    (*upto, state.len() as u64),
-                    (part.upto, part.total),
-                    "{part} installed a different snapshot"
-                );
-                let was_received = |(offset, byte): (u64, &u8)| received[&(*upto, offset)].contains(byte);
-                assert!(
-                    (0..).zip(state.as_slice()).all(was_received),
-                    "the snapshot up to {upto} has a byte that never arrived"
-                );
+                let length = state.len() as u64;
+                assert_eq!((*upto, length), (part.upto, part.total), "{part} installed a different snapshot");
+
+                for (offset, byte) in (0..).zip(state.as_slice()) {
+                    let was_received = received_bytes[&(*upto, offset)].contains(byte);
+                    assert!(was_received, "the snapshot up to {upto} has a byte that never arrived");
+                }
             }
         }
 
+        // Rebuild a second replica from the records, as a restart would.
         for record in out.records.drain(..) {
             restarted.replay(record);
         }
@@ -60,14 +58,16 @@ fn new_replica() -> Replica<String> {
     Replica::new(NodeId(1), quorums, Options::default())
 }
 
-/// Interprets every six bytes of `input` as a snapshot part. They give the snapshot's slot, its total length, the
-/// part's offset, its length, the byte that fills it, and flags. The three lowest flag bits each turn one of the first
-/// three numbers into a value near `u64::MAX`.
+/// Interprets every six bytes of `input` as a snapshot part: the snapshot's slot and total length, the part's offset
+/// and length, the byte that fills it, and flags. Flag bits 0, 1 and 2 turn the slot, the total length and the offset
+/// into values near `u64::MAX`.
 fn decode_parts(input: &[u8]) -> impl Iterator<Item = SnapshotPart> {
     let (chunks, _) = input.as_chunks::<6>();
     chunks.iter().map(|&[upto, total, offset, length, fill, flags]| {
-        let widen =
-            |number: u8, bit: u8| if flags >> bit & 1 == 1 { u64::MAX - u64::from(number) } else { number.into() };
+        let widen = |number: u8, flag_bit: u8| {
+            let is_huge = flags >> flag_bit & 1 == 1;
+            if is_huge { u64::MAX - u64::from(number) } else { number.into() }
+        };
         let part = Bytes::from(vec![fill; length.into()]);
         SnapshotPart { upto: Slot(widen(upto, 0)), total: widen(total, 1), offset: widen(offset, 2), part }
     })

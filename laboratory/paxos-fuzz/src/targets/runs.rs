@@ -1,5 +1,5 @@
-//! Fuzzes the three formats that describe a run of a cluster: scripts (or any text that a user passes as one), recorded
-//! runs (`paxos-run/1`), and traces of protocol steps (`paxos-trace/1`).
+//! Fuzzes the three formats that describe a run of a cluster: scripts (commands for a simulated cluster, or *world*),
+//! recorded runs (`paxos-run/1`), and traces of protocol steps (`paxos-trace/1`).
 //!
 //! Properties of scripts:
 //!
@@ -58,8 +58,9 @@ pub(super) fn fuzz_script(bytes: &[u8]) {
     }
 }
 
+/// Replays `script`, and checks that the text that the replay writes replays to the same text.
 fn check_script_replay<P: Scriptable>(script: &Script, world: &World<P>) {
-    let first_output = match script.replay(world.clone(), &mut ()) {
+    let first_replay_text = match script.replay(world.clone(), &mut ()) {
         Ok(replayed) => replayed.text,
         // The part before the error must still replay, because users read its events to find their mistake.
         Err(error) => {
@@ -68,14 +69,14 @@ fn check_script_replay<P: Scriptable>(script: &Script, world: &World<P>) {
         }
     };
 
-    let Ok(script) = Script::parse(&first_output) else {
+    let Ok(written_script) = Script::parse(&first_replay_text) else {
         // If the error was in the header, the part before it has an incomplete header and can't be parsed.
         return assert!(script.before(1).replay(world.clone(), &mut ()).is_ok());
     };
 
-    if script.header.expect.is_none() {
-        let second_replay = script.replay(world.clone(), &mut ()).expect("the written script can be replayed");
-        assert_eq!(second_replay.text, first_output, "the second replay wrote a different script");
+    if written_script.header.expect.is_none() {
+        let second_replay = written_script.replay(world.clone(), &mut ()).expect("the written script can be replayed");
+        assert_eq!(second_replay.text, first_replay_text, "the second replay wrote a different script");
     }
 }
 
@@ -89,6 +90,7 @@ pub(super) fn fuzz_run(bytes: &[u8]) {
     }
 }
 
+/// Replays `run` while recording it, and checks that the new recording replays in the same way.
 fn check_run_replay<P: Scriptable<Message: Serialize + DeserializeOwned>>(run: &Run, world: &World<P>) {
     let mut recorder = Recorder::of_world(Vec::new(), &run.header);
     let first_replay = replay(slice::from_ref(run), world.clone(), &mut recorder);
@@ -97,18 +99,16 @@ fn check_run_replay<P: Scriptable<Message: Serialize + DeserializeOwned>>(run: &
     let recording = recorder.finish().expect(WRITE_TO_MEMORY_MESSAGE);
     let recorded_run = Run::read(recording.as_slice()).expect("the recorded run can be read");
 
-    let mut recorder = Recorder::of_world(Vec::new(), &recorded_run.header);
+    let mut second_recorder = Recorder::of_world(Vec::new(), &recorded_run.header);
     let second_replay =
-        replay(&[recorded_run], world.clone(), &mut recorder).expect("the recorded run can be replayed");
+        replay(&[recorded_run], world.clone(), &mut second_recorder).expect("the recorded run can be replayed");
 
     if let Ok(first_replay) = first_replay {
         assert!(second_replay.choices == first_replay.choices, "the replay made different choices");
         assert!(second_replay.world == first_replay.world, "the replay ended in a different state");
     }
-    assert!(
-        recorder.finish().expect(WRITE_TO_MEMORY_MESSAGE) == recording,
-        "recording the replay produced a different file"
-    );
+    let second_recording = second_recorder.finish().expect(WRITE_TO_MEMORY_MESSAGE);
+    assert!(second_recording == recording, "recording the replay produced a different file");
 }
 
 pub(super) fn fuzz_trace(bytes: &[u8]) {
@@ -132,7 +132,7 @@ pub(super) fn fuzz_trace(bytes: &[u8]) {
     }
 
     // The trace must be allowed if it is cut off just before its forbidden step or its last step.
-    let (kept_lines, expected_steps) = match verdict {
+    let (kept_line_count, expected_steps) = match verdict {
         Err(_) | Ok(TraceVerdict::Allowed { lines: 0, .. }) => return,
         Ok(TraceVerdict::Forbidden { line, .. }) => (line - 1, None),
         Ok(TraceVerdict::Allowed { lines: steps, .. }) => {
@@ -140,7 +140,7 @@ pub(super) fn fuzz_trace(bytes: &[u8]) {
             (last_step_index.expect("the trace has steps"), Some(steps - 1))
         }
     };
-    lines.truncate(kept_lines);
+    lines.truncate(kept_line_count);
 
     match judge_trace(lines.join(&b"\n"[..]).as_slice()) {
         Ok(TraceVerdict::Allowed { lines: actual_steps, .. }) => {
@@ -171,6 +171,7 @@ mod tests {
     #[test]
     fn seeds_are_valid_enough_to_be_replayed_and_checked() {
         let seeds = run_seeds();
+        // The first three seeds are valid runs.
         let runs = [0, 1, 2].map(|index| {
             let (_, bytes) = &seeds[index];
             Run::read(bytes.as_slice()).expect("a run")

@@ -48,22 +48,23 @@ fn sample_snapshot_part() -> SnapshotPart {
     SnapshotPart { upto: Slot(9), total: 3, offset: 0, part: Bytes::from(&b"abc"[..]) }
 }
 
+/// Returns one seed for each of the main message types. Their field values are arbitrary.
 pub(super) fn message_seeds() -> Vec<Seed> {
     let ballot = BALLOT;
-    let value = sample_entry();
-    let from = Slot(2);
+    let entry = sample_entry();
+    let slot = Slot(2);
     let chosen = Slot(1);
-    let accepted = Some(Vote { ballot, value: value.clone() });
+    let accepted = Some(Vote { ballot, value: entry.clone() });
     let multi_messages = [
-        ("prepare", Message::Prepare { ballot, from }),
-        ("promise", Message::Promise { ballot, from, until: Until::Next(Slot(5)), chosen, accepted }),
-        ("accept", Message::Accept { ballot, slot: from, value: value.clone(), chosen }),
-        ("accepted", Message::Accepted { ballot, slot: from }),
+        ("prepare", Message::Prepare { ballot, from: slot }),
+        ("promise", Message::Promise { ballot, from: slot, until: Until::Next(Slot(5)), chosen, accepted }),
+        ("accept", Message::Accept { ballot, slot, value: entry.clone(), chosen }),
+        ("accepted", Message::Accepted { ballot, slot }),
         ("accept-all", Message::AcceptAll { proposals: sample_proposals(), chosen }),
-        ("accepted-all", Message::AcceptedAll { ballot, from, until: Slot(4) }),
+        ("accepted-all", Message::AcceptedAll { ballot, from: slot, until: Slot(4) }),
         ("heartbeat", Message::Heartbeat { ballot, round: 4, chosen, everywhere: Slot(0) }),
-        ("fetch", Message::Fetch { from, partial: Some((Slot(9), 2)) }),
-        ("learn", Message::Learn { slot: from, value }),
+        ("fetch", Message::Fetch { from: slot, partial: Some((Slot(9), 2)) }),
+        ("learn", Message::Learn { slot, value: entry }),
         ("snapshot", Message::Snapshot(sample_snapshot_part())),
         ("remind", Message::Remind { life: 1, highest: Some(ballot) }),
     ];
@@ -77,21 +78,22 @@ pub(super) fn message_seeds() -> Vec<Seed> {
     ];
 
     let term = Term(3);
-    let before = Position { term: Term(2), end: from };
+    let previous = Position { term: Term(2), end: slot };
     let everywhere = chosen;
     let round = 4;
-    let entries = Arc::new(vec![(before.term, sample_entry()), (term, Entry::Noop)]);
+    let entries = Arc::new(vec![(previous.term, sample_entry()), (term, Entry::Noop)]);
     let single_entry = Some((term, sample_entry()));
     let raft_messages = [
-        ("raft-request-vote", raft::RequestVote { term, last: before }),
-        ("raft-append", raft::AppendEntries { term, before, entry: single_entry, chosen, everywhere, round }),
-        ("raft-append-all", raft::AppendAll { term, before, entries, chosen, everywhere, round }),
-        ("raft-behind", raft::Behind { term, refused: from, hint: before, round }),
+        ("raft-request-vote", raft::RequestVote { term, last: previous }),
+        ("raft-append", raft::AppendEntries { term, before: previous, entry: single_entry, chosen, everywhere, round }),
+        ("raft-append-all", raft::AppendAll { term, before: previous, entries, chosen, everywhere, round }),
+        ("raft-behind", raft::Behind { term, refused: slot, hint: previous, round }),
     ];
 
     [encode_seeds(&multi_messages), encode_seeds(&basic_messages), encode_seeds(&raft_messages)].concat()
 }
 
+/// Returns one seed for each of the main record types. Their field values are arbitrary.
 pub(super) fn record_seeds() -> Vec<Seed> {
     let ballot = BALLOT;
     let slot = Slot(2);

@@ -23,8 +23,8 @@ use super::{Seed, seed};
 
 pub(super) fn fuzz_bytes(input: &[u8]) {
     let dir = temp_dir();
-    let file = dir.path().join("wal");
-    fs::write(&file, input).expect("the temporary file should be writable");
+    let log_path = dir.path().join("wal");
+    fs::write(&log_path, input).expect("the temporary file should be writable");
 
     match Wal::open(dir.path()) {
         Ok((mut wal, mut recovered)) => {
@@ -38,7 +38,7 @@ pub(super) fn fuzz_bytes(input: &[u8]) {
             assert_eq!((reopened.records, reopened.torn), (recovered.records, None));
         }
         Err(WalError::Io { error, .. }) => panic!("disk I/O failed: {error}"),
-        Err(_) => assert_eq!(fs::read(&file).expect("the log exists"), input, "a rejected log was changed"),
+        Err(_) => assert_eq!(fs::read(&log_path).expect("the log exists"), input, "a rejected log was changed"),
     }
 }
 
@@ -66,11 +66,13 @@ pub(super) fn byte_seeds() -> Vec<Seed> {
     let torn = log[..log.len() - 5].to_vec();
     let trailing_zeros = [&log[..], &[0; 64]].concat();
 
-    // Set the first sequence number in the file header to the maximum, and update the header's checksum.
+    // The file header ends with the first sequence number and a checksum of the bytes before it.
+    let sequence_offset = 12;
+    let checksum_offset = 20;
     let mut max_sequence = encode_log(&[]);
-    max_sequence[12..20].copy_from_slice(&u64::MAX.to_le_bytes());
-    let checksum = crc32fast::hash(&max_sequence[..20]);
-    max_sequence[20..24].copy_from_slice(&checksum.to_le_bytes());
+    max_sequence[sequence_offset..checksum_offset].copy_from_slice(&u64::MAX.to_le_bytes());
+    let checksum = crc32fast::hash(&max_sequence[..checksum_offset]);
+    max_sequence[checksum_offset..HEADER_BYTES].copy_from_slice(&checksum.to_le_bytes());
 
     vec![
         seed("empty", encode_log(&[])),
@@ -90,7 +92,7 @@ const ORIGINAL_RECORDS: [&[u8]; 6] =
 pub(super) fn fuzz_damage(steps: &[u8]) {
     let dir = temp_dir();
     let (mut bytes, only_truncated) = corrupt(&encode_log(&ORIGINAL_RECORDS), steps);
-    bytes.truncate(1 << 16);
+    bytes.truncate(MAX_LOG_BYTES);
     fs::write(dir.path().join("wal"), &bytes).expect("the temporary file should be writable");
 
     match Wal::open(dir.path()) {
@@ -116,8 +118,8 @@ fn corrupt(log: &[u8], steps: &[u8]) -> (Vec<u8>, bool) {
     let mut only_truncated = true;
     let (steps, _) = steps.as_chunks::<4>();
 
-    for &[kind, low, high, length] in steps {
-        let start = usize::from(u16::from_le_bytes([low, high])) % (bytes.len() + 1);
+    for &[kind, position_low, position_high, length] in steps {
+        let start = usize::from(u16::from_le_bytes([position_low, position_high])) % (bytes.len() + 1);
         let end = (start + usize::from(length)).min(bytes.len());
         only_truncated &= kind % 6 == 0;
 
@@ -130,8 +132,10 @@ fn corrupt(log: &[u8], steps: &[u8]) -> (Vec<u8>, bool) {
                 }
             }
             2 => bytes[start..end].fill(0),
+            // Append a copy of the range.
             3 => bytes.extend_from_within(start..end),
             4 => drop(bytes.drain(start..end)),
+            // Duplicate the range in place.
             _ => {
                 let duplicate = bytes[start..end].to_vec();
                 bytes.splice(start..start, duplicate).for_each(drop);
@@ -144,6 +148,7 @@ fn corrupt(log: &[u8], steps: &[u8]) -> (Vec<u8>, bool) {
 
 /// The length of the file header. A shorter file isn't a log.
 const HEADER_BYTES: usize = 24;
+const MAX_LOG_BYTES: usize = 1 << 16;
 
 pub(super) fn damage_seeds() -> Vec<Seed> {
     // See `corrupt` for the meaning of the bytes.

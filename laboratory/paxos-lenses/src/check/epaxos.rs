@@ -23,18 +23,23 @@ pub(super) fn run(flags: &Epaxos) -> anyhow::Result<ExitCode> {
     let mut start_script = None;
 
     if let Some(file) = &flags.from {
-        // The script's header determines the cluster, the mutant and the options.
+        // The script's header determines the cluster, the mutant (a deliberate bug) and the options.
         let script;
         (script, mutant, options) =
             read_start_script(file).map_err(|error| invalid(format_args!("{}: {error}", file.display())))?;
         setting = script.header.setting();
         start_script = Some(script);
     } else {
-        // Each proposer appends its own letter to the same key. A recovery request goes to the node after the command's
-        // owner.
-        let append = |id| (NodeId(id), Request::Propose(Note::Append('x', char::from(b'a' + id - 1).to_string())));
-        let recover = |id| (NodeId(id % flags.nodes + 1), Request::Recover(CommandId { owner: NodeId(id), number: 1 }));
-        requests.extend((1..=flags.commands).map(append).chain((1..=flags.recoveries).map(recover)));
+        // Each proposer appends its own letter to the same key.
+        for id in 1..=flags.commands {
+            let letter = char::from(b'a' + id - 1);
+            requests.push((NodeId(id), Request::Propose(Note::Append('x', letter.to_string()))));
+        }
+        // The node after a command's owner is asked to recover that command.
+        for id in 1..=flags.recoveries {
+            let next_node = NodeId(id % flags.nodes + 1);
+            requests.push((next_node, Request::Recover(CommandId { owner: NodeId(id), number: 1 })));
+        }
     }
 
     // Add the requests from `--request`, which may refer only to members of the cluster.
@@ -56,12 +61,9 @@ pub(super) fn run(flags: &Epaxos) -> anyhow::Result<ExitCode> {
 
     let search_options = &flags.search;
     let bounds = Bounds { fires: flags.timeouts.into(), ..Bounds::requests(requests) };
-    visit(
-        "epaxos",
-        mutant,
-        &options,
-        ExhaustiveSearch { search_options, protocol: "epaxos", mutant, json_fields, setting, bounds, start_script },
-    )
+    let protocol = "epaxos";
+    let search = ExhaustiveSearch { search_options, protocol, mutant, json_fields, setting, bounds, start_script };
+    visit("epaxos", mutant, &options, search)
 }
 
 /// Reads the `--from` script, of at most 16 MiB, along with the mutant and the options that its header specifies.

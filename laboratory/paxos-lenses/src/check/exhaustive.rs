@@ -43,38 +43,39 @@ pub(super) struct ExhaustiveSearch<'a, Q> {
 impl Visitor<char> for ExhaustiveSearch<'_, single::Request<char>> {
     type Output = anyhow::Result<ExitCode>;
 
-    fn decision<P: Decision<char>>(self, make: impl Make<P>) -> Self::Output {
-        self.run(make)
+    fn decision<P: Decision<char>>(self, new_process: impl Make<P>) -> Self::Output {
+        self.run(new_process)
     }
 }
 
 impl Visitor<String> for ExhaustiveSearch<'_, multi::Request<String>> {
     type Output = anyhow::Result<ExitCode>;
 
-    fn log<P: Log<String>>(self, make: impl Make<P>) -> Self::Output {
-        self.run(make)
+    fn log<P: Log<String>>(self, new_process: impl Make<P>) -> Self::Output {
+        self.run(new_process)
     }
 }
 
 impl Visitor<String> for ExhaustiveSearch<'_, paxos_epaxos::Request<paxos_epaxos::Note>> {
     type Output = anyhow::Result<ExitCode>;
 
-    fn graph<P: Graph>(self, make: impl Make<P>) -> Self::Output {
-        self.run(make)
+    fn graph<P: Graph>(self, new_process: impl Make<P>) -> Self::Output {
+        self.run(new_process)
     }
 }
 
 impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> ExhaustiveSearch<'_, Q> {
-    /// Runs the search, prints the result and saves any counterexample. `make` creates each node's process.
-    fn run<P: Subject<Request = Q>>(&self, make: impl Make<P>) -> anyhow::Result<ExitCode> {
+    /// Runs the search, prints the result and saves any counterexample.
+    fn run<P: Subject<Request = Q>>(&self, new_process: impl Make<P>) -> anyhow::Result<ExitCode> {
         let Self { search_options: flags, protocol, mutant, setting, .. } = self;
-        let initial_world = World::new(*setting, |id| make(id, setting.quorums));
-        let replayed =
-            self.start_script.as_ref().map(|script| script.replay(initial_world.clone(), &mut ())).transpose();
-        let replayed = replayed.map_err(|error| invalid(format_args!("--from: {error}")))?;
-        let world = match replayed {
-            // Apart from lost disks, the script's steps don't count towards the search's bounds.
-            Some(replayed) => replayed.world.with_nothing_spent(),
+        let initial_world = World::new(*setting, |id| new_process(id, setting.quorums));
+        let world = match &self.start_script {
+            Some(script) => {
+                let replayed = script.replay(initial_world.clone(), &mut ());
+                let replayed = replayed.map_err(|error| invalid(format_args!("--from: {error}")))?;
+                // Apart from lost disks, the script's steps don't count towards the search's bounds.
+                replayed.world.with_nothing_spent()
+            }
             None => initial_world.clone(),
         };
 
@@ -84,27 +85,16 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> ExhaustiveSearch<
             may_crash: setting.quorums.members(),
             ..self.bounds.clone()
         };
-        let invariants = if flags.invariants.is_empty() { Invariant::ALL.to_vec() } else { flags.invariants.clone() };
-        let stop = progress::stop_on_interrupt()?;
-        let max_bytes = flags.max_memory.saturating_mul(1 << 20);
-        let max_depth = flags.depth.unwrap_or(usize::MAX);
-        let limits = Limits {
-            invariants,
-            states: flags.max_states,
-            bytes: max_bytes,
-            depth: max_depth,
-            threads: flags.threads.count(),
-            stop,
-        };
+        let limits = search_limits(flags)?;
 
         let status_line = StatusLine::new("checking", flags.json);
         let on_progress = |progress: &_| status_line.show_progress(progress);
         let report = match &flags.state_file {
             None => Ok(check(&world, &bounds, &limits, on_progress)),
             Some(file) => {
-                let model =
+                let model_name =
                     mutant.map_or_else(|| (*protocol).to_owned(), |mutant| format!("{protocol}, {}", mutant.name()));
-                check_with_file(&world, &bounds, &limits, (file, &model), on_progress)
+                check_with_file(&world, &bounds, &limits, (file, &model_name), on_progress)
             }
         };
         status_line.clear();
@@ -117,6 +107,7 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> ExhaustiveSearch<
                 let mutant = mutant.map(|mutant| mutant.to_string());
                 let options = self.start_script.as_ref().map(|start| start.header.options.clone()).unwrap_or_default();
                 let header = Header { protocol, quorums, disk, loopback, mutant, options, expect: Some(*invariant) };
+
                 let description = format!("A shortest run that violates {invariant}: {}.", counted(path.len(), "step"));
 
                 // Insert the start script's commands after the blank line that ends the header, so that they precede
@@ -126,11 +117,12 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> ExhaustiveSearch<
                     let (_header_lines, commands) = start_script.texts();
                     start_commands.extend(commands.iter().map(|command| format!("{command}\n")));
                 }
-                let text = write_path(&header, &description, world, path);
-                let text = text.replacen("\n\n", &format!("\n\n{start_commands}"), 1);
+                let search_script = write_path(&header, &description, world, path);
+                let full_script = search_script.replacen("\n\n", &format!("\n\n{start_commands}"), 1);
 
                 // Replaying the script annotates each command with its effects.
-                (Some(Script::parse(&text)?.replay(initial_world, &mut ())?.text), 1)
+                let annotated = Script::parse(&full_script)?.replay(initial_world, &mut ())?;
+                (Some(annotated.text), 1)
             }
             Verdict::Holds => (None, 0),
             Verdict::NotExhaustive => (None, UNDECIDED),
@@ -169,15 +161,13 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> ExhaustiveSearch<
                 };
                 let checked_invariants =
                     if flags.invariants.is_empty() { "an invariant" } else { "an invariant that you selected" };
-                (
-                    "holds",
-                    None,
-                    None,
-                    format!("holds: no run within the search bounds violates {checked_invariants}{coverage_note}"),
-                )
+                let text =
+                    format!("holds: no run within the search bounds violates {checked_invariants}{coverage_note}");
+                ("holds", None, None, text)
             }
             Verdict::NotExhaustive => {
-                ("not exhaustive", None, None, not_exhaustive_message(progress, limits, flags.state_file.is_some()))
+                let text = not_exhaustive_message(progress, limits, flags.state_file.is_some());
+                ("not exhaustive", None, None, text)
             }
         };
 
@@ -213,6 +203,20 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> ExhaustiveSearch<
         ));
         say(summary);
     }
+}
+
+/// Translates the flags into the limits of a search, which also stops on Ctrl-C.
+fn search_limits(flags: &SearchOptions) -> anyhow::Result<Limits> {
+    let invariants = if flags.invariants.is_empty() { Invariant::ALL.to_vec() } else { flags.invariants.clone() };
+    let stop = progress::stop_on_interrupt()?;
+    Ok(Limits {
+        invariants,
+        states: flags.max_states,
+        bytes: flags.max_memory.saturating_mul(1 << 20),
+        depth: flags.depth.unwrap_or(usize::MAX),
+        threads: flags.threads.count(),
+        stop,
+    })
 }
 
 const SELF_DELIVERY_NOTE: &str =

@@ -25,7 +25,7 @@ use crate::reporting::StatusLine;
 
 /// Counts the states of our model of Lamport's specification. Fails unless the counts and depths match TLC's.
 pub(super) fn check_lamport(flags: &Lamport) -> ExitCode {
-    // TLC's results as (ballots, states, depth).
+    // Each entry is a number of ballots, and the number of states and the depth that TLC finds for it.
     let tlc_results = [(2, 3_921, 17), (3, 185_369, 25)];
     let mut matches_tlc = true;
     let mut rows = Vec::new();
@@ -59,14 +59,15 @@ pub(super) fn check_lamport(flags: &Lamport) -> ExitCode {
 }
 
 /// Checks that a Raft membership change never replaces a committed entry. With `--without-the-rule`, searches for a
-/// counterexample in the mutant J1 instead, whose new leaders continue a change before committing an entry of their own
-/// term.
+/// counterexample in J1 instead, a mutant (a version with a deliberate bug) whose new leaders continue a change before
+/// committing an entry of their own term.
 pub(super) fn check_members(flags: &Members) -> ExitCode {
     // Both searches have two elections, each of which adds a no-op to the log. The membership change adds two entries,
     // and the claim also proposes a command. J1 needs three nodes, but three correct replicas have too many runs for a
     // quick search.
     let (servers, terms, log_length) = if flags.without_the_rule { (3, 2, 4) } else { (2, 2, 5) };
-    let (holds, counterexample, Progress { states, depth, .. }) = if flags.without_the_rule {
+
+    let (holds, counterexample, progress) = if flags.without_the_rule {
         let (counterexample, progress) = shortest_run(Mutant::J1).expect("J1 has a scenario for the checker");
         (counterexample.is_none(), counterexample, progress)
     } else {
@@ -74,11 +75,14 @@ pub(super) fn check_members(flags: &Members) -> ExitCode {
         let report = claim.check(None, &Limits::default(), &mut |_| {}).expect("only a state file can fail");
         (matches!(report.verdict, Verdict::Holds), None, report.progress)
     };
+    let Progress { states, depth, .. } = progress;
 
-    // A script's steps follow the blank line that ends its header.
-    let step_lines =
-        counterexample.iter().flat_map(|example| example.script.lines().skip_while(|line| !line.is_empty()).skip(1));
-    let steps: Vec<String> = step_lines.map(str::to_owned).collect();
+    let mut steps: Vec<String> = Vec::new();
+    if let Some(counterexample) = &counterexample {
+        // A script's steps follow the blank line that ends its header.
+        let step_lines = counterexample.script.lines().skip_while(|line| !line.is_empty()).skip(1);
+        steps.extend(step_lines.map(str::to_owned));
+    }
 
     let fields = json!({
         "servers": servers, "terms": terms, "entries": log_length, "rule": !flags.without_the_rule,
@@ -96,7 +100,9 @@ pub(super) fn check_members(flags: &Members) -> ExitCode {
          overwrite\nnote: --without-the-rule lets a new leader continue a membership change before it has committed \
          an entry from its own term"
     };
-    tell(flags.json, &fields, [&steps[..], &[statistics, verdict.to_owned()]].concat().join("\n"));
+
+    let text = [&steps[..], &[statistics, verdict.to_owned()]].concat().join("\n");
+    tell(flags.json, &fields, text);
     ExitCode::from(u8::from(!holds))
 }
 
@@ -140,13 +146,13 @@ pub(super) fn check_claims(flags: &Claims) -> anyhow::Result<ExitCode> {
         let report = report?;
 
         // This is `None` if the search was interrupted or reached a limit.
-        let as_claimed = claim.is_confirmed_by(&report);
-        if let (Some(file), Some(true)) = (&flags.update, as_claimed) {
+        let is_confirmed = claim.is_confirmed_by(&report);
+        if let (Some(file), Some(true)) = (&flags.update, is_confirmed) {
             update_markdown_row(file, &claim, &report.progress)?;
         }
-        any_mismatch |= as_claimed == Some(false);
-        any_undecided |= as_claimed.is_none();
-        rows.push(report_claim(flags, &claim, &report.progress, as_claimed));
+        any_mismatch |= is_confirmed == Some(false);
+        any_undecided |= is_confirmed.is_none();
+        rows.push(report_claim(flags, &claim, &report.progress, is_confirmed));
     }
 
     if flags.json {
@@ -155,11 +161,14 @@ pub(super) fn check_claims(flags: &Claims) -> anyhow::Result<ExitCode> {
         say("* covers only runs in which a node receives its own messages immediately");
         say(format_args!("To rerun a single search: {} check claims NAME", called()));
     }
-    Ok(match (any_mismatch, any_undecided) {
-        (true, _) => ExitCode::from(1),
-        (false, true) => ExitCode::from(UNDECIDED),
-        (false, false) => ExitCode::SUCCESS,
-    })
+
+    if any_mismatch {
+        Ok(ExitCode::from(1))
+    } else if any_undecided {
+        Ok(ExitCode::from(UNDECIDED))
+    } else {
+        Ok(ExitCode::SUCCESS)
+    }
 }
 
 fn print_table_header(flags: &Claims) {
@@ -176,8 +185,8 @@ fn print_table_header(flags: &Claims) {
 
 /// Prints a claim's table row and returns the same data as JSON. With `--json` it prints nothing, because the caller
 /// prints all rows as one object at the end.
-fn report_claim(flags: &Claims, claim: &Claim, progress: &Progress, as_claimed: Option<bool>) -> serde_json::Value {
-    let verdict = match (as_claimed, claim.depth) {
+fn report_claim(flags: &Claims, claim: &Claim, progress: &Progress, is_confirmed: Option<bool>) -> serde_json::Value {
+    let verdict = match (is_confirmed, claim.depth) {
         (Some(true), None) => "holds".to_owned(),
         (Some(true), Some(depth)) => format!("holds in runs of up to {depth} steps"),
         (Some(false), _) => format!("NOT as claimed: expected {} states and no violation", grouped(claim.states)),
@@ -204,7 +213,7 @@ fn report_claim(flags: &Claims, claim: &Claim, progress: &Progress, as_claimed: 
         "name": claim.name, "what": description, "states": progress.states, "claimed": claim.states, "depth": depth,
         "depth_limit": claim.depth, "choices": progress.choices, "seconds": seconds, "bytes": progress.bytes,
         "resident": progress.resident, "state_file_bytes": progress.file_bytes,
-        "threads": flags.threads.count().get(), "as_claimed": as_claimed,
+        "threads": flags.threads.count().get(), "as_claimed": is_confirmed,
         "command": format!("{} check claims {}", called(), claim.name),
     })
 }
@@ -217,6 +226,7 @@ fn markdown_row(claim: &Claim, progress: &Progress) -> String {
     let name = claim.name;
     let depth = progress.depth;
     let mebibytes = progress.bytes.div_ceil(1 << 20);
+
     format!("| {description}{depth_note} | {} | {depth} | {mebibytes} | `{name}` |", grouped(progress.states))
 }
 

@@ -46,6 +46,7 @@ pub(super) struct Cluster {
     fault_rng: ChaCha8Rng,
     /// The directory for the nodes' data and logs.
     directory: PathBuf,
+    /// The deliberately broken version of the service that the nodes run, if any.
     mutant: Option<Mutant>,
     nodes: Vec<Node>,
     /// A thread for each process forwards its stdout through this channel, line by line.
@@ -95,18 +96,19 @@ impl Cluster {
 
     /// Starts every node that isn't running.
     pub(super) fn start_all(&mut self) -> anyhow::Result<()> {
-        for node in 0..self.nodes.len() {
-            if self.nodes[node].process.is_none() {
-                self.start(node)?;
+        for index in 0..self.nodes.len() {
+            if self.nodes[index].process.is_none() {
+                self.start(index)?;
             }
         }
         Ok(())
     }
 
     /// Runs this program as the given node's process, and sends it Maelstrom's `init` request.
-    fn start(&mut self, node: usize) -> anyhow::Result<()> {
-        let log_path = self.directory.join(format!("{}.log", node_name(node)));
+    fn start(&mut self, index: usize) -> anyhow::Result<()> {
+        let log_path = self.directory.join(format!("{}.log", node_name(index)));
         let log_file = File::options().create(true).append(true).open(log_path).context("cannot create a log file")?;
+
         let mut command = Command::new(env::current_exe().context("cannot find the path of this program")?);
         command.args(["maelstrom", "--data"]).arg(&self.directory);
         command.args(self.mutant.iter().flat_map(|mutant| ["--mutant", mutant.name()]));
@@ -119,14 +121,18 @@ impl Cluster {
 
         // Discard the client requests in flight to this node. The new process doesn't know which ones its predecessor
         // received, so it would execute a duplicate a second time.
-        self.in_flight.retain(|(_, line)| line.dest != node_name(node) || node_index(&line.src).is_some());
+        self.in_flight.retain(|(_, line)| {
+            let is_from_client = node_index(&line.src).is_none();
+            !(is_from_client && line.dest == node_name(index))
+        });
+
+        let partition_side = self.nodes[index].partition_side;
+        let start_count = self.nodes[index].start_count + 1;
+        self.nodes[index] = Node { process: Some((child, stdin)), start_count, is_ready: false, partition_side };
 
         let names: Vec<_> = (0..self.nodes.len()).map(node_name).collect();
-        let Node { partition_side, start_count, .. } = self.nodes[node];
-        self.nodes[node] =
-            Node { process: Some((child, stdin)), start_count: start_count + 1, is_ready: false, partition_side };
-        let body = json!({ "type": "init", "msg_id": start_count + 1, "node_id": names[node], "node_ids": names });
-        self.deliver(&Line { src: INIT_CLIENT.into(), dest: node_name(node), body });
+        let body = json!({ "type": "init", "msg_id": start_count, "node_id": names[index], "node_ids": names });
+        self.deliver(&Line { src: INIT_CLIENT.into(), dest: node_name(index), body });
         Ok(())
     }
 
@@ -137,8 +143,10 @@ impl Cluster {
 
     /// Kills a random node with SIGKILL.
     pub(super) fn kill_random_node(&mut self) {
-        let node = self.fault_rng.random_range(0..self.nodes.len());
-        self.fault_counts.kills += usize::from(self.nodes[node].process.take().is_some());
+        let index = self.fault_rng.random_range(0..self.nodes.len());
+        if self.nodes[index].process.take().is_some() {
+            self.fault_counts.kills += 1;
+        }
     }
 
     /// Partitions the network by assigning each node to a random side. Sometimes all nodes end up on the same side.
@@ -189,7 +197,7 @@ impl Cluster {
         let duplicates = usize::from(self.should_inject_fault());
         self.fault_counts.duplicated += duplicates;
         for _ in 0..=duplicates {
-            let max_delay_ms = if self.should_inject_fault() { 300 } else { 8 };
+            let max_delay_ms = if self.should_inject_fault() { MAX_FAULTY_DELAY_MS } else { MAX_NORMAL_DELAY_MS };
             let deliver_at = Instant::now() + Duration::from_millis(self.rng.random_range(0..=max_delay_ms));
             let index = self.in_flight.partition_point(|(other_time, _)| *other_time <= deliver_at);
             self.in_flight.insert(index, (deliver_at, line.clone()));
@@ -205,9 +213,13 @@ impl Cluster {
     /// Returns the due messages that are addressed to clients.
     pub(super) fn poll(&mut self) -> Vec<Line> {
         let now = Instant::now();
-        let mut for_clients = Vec::new();
+        let mut client_responses = Vec::new();
         while let Some((_, line)) = self.in_flight.pop_front_if(|(deliver_at, _)| *deliver_at <= now) {
-            if node_index(&line.dest).is_some() { self.deliver(&line) } else { for_clients.push(line) }
+            if node_index(&line.dest).is_some() {
+                self.deliver(&line);
+            } else {
+                client_responses.push(line);
+            }
         }
 
         let until_next_delivery =
@@ -218,19 +230,19 @@ impl Cluster {
         // Skip lines that don't parse, because a killed node can leave an incomplete one.
         for line in output.iter().filter_map(|text| serde_json::from_str::<Line>(text).ok()) {
             match node_index(&line.src) {
-                Some(node) if line.dest == INIT_CLIENT => {
-                    self.nodes[node].is_ready |= line.body["in_reply_to"] == self.nodes[node].start_count;
+                Some(index) if line.dest == INIT_CLIENT => {
+                    self.nodes[index].is_ready |= line.body["in_reply_to"] == self.nodes[index].start_count;
                 }
                 _ => self.send(line),
             }
         }
-        for_clients
+        client_responses
     }
 
     /// Writes a message to its recipient's stdin.
     fn deliver(&mut self, line: &Line) {
-        let node = node_index(&line.dest).and_then(|node| self.nodes.get_mut(node));
-        if let Some((_, stdin)) = node.and_then(|node| node.process.as_mut()) {
+        let recipient = node_index(&line.dest).and_then(|index| self.nodes.get_mut(index));
+        if let Some(Node { process: Some((_, stdin)), .. }) = recipient {
             let _ = writeln!(stdin, "{}", json!(line)); // messages to a dead node are lost
         }
     }
@@ -253,3 +265,5 @@ fn node_index(name: &str) -> Option<usize> {
 const INIT_CLIENT: &str = "c0";
 /// The longest that [`Cluster::poll`] waits for output.
 const POLL_TIMEOUT: Duration = Duration::from_millis(5);
+const MAX_NORMAL_DELAY_MS: u64 = 8;
+const MAX_FAULTY_DELAY_MS: u64 = 300;

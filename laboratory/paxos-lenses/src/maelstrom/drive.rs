@@ -1,5 +1,5 @@
-//! A small substitute for Maelstrom. It sends random client requests to real node processes while injecting faults, and
-//! records the client history for the linearizability checker.
+//! A small substitute for Maelstrom, a testing tool for distributed systems. It sends random client requests to real
+//! node processes while injecting faults, and records the client history for the linearizability checker.
 
 use std::{
     collections::BTreeSet,
@@ -47,9 +47,11 @@ pub(super) fn run(flags: &Maelstrom, seed: u64, directory: &Path, stop: &AtomicB
 
     // End the faults and wait for the outstanding requests before the final check.
     run.results.errors.extend(run.cluster.heal()?);
-    if !run.wait_until(|run| run.cluster.is_ready() && run.clients.iter().all(|client| client.pending.is_none())) {
+    let is_idle = |run: &Run| run.cluster.is_ready() && run.clients.iter().all(|client| client.pending.is_none());
+    if !run.wait_until(is_idle) {
         run.results.errors.push(format!("the nodes were not ready within {RECOVERY_TIMEOUT:?} after the faults ended"));
     }
+
     run.check_recovery();
     run.results.errors.extend(run.cluster.collect_unexpected_exits());
     Ok(RunResults { faults: run.cluster.fault_counts, ..run.results })
@@ -140,41 +142,40 @@ impl Run {
             let matches_response = |PendingRequest { message: request, .. }: &PendingRequest| {
                 dest == request.src && !body["in_reply_to"].is_null() && body["in_reply_to"] == request.body["msg_id"]
             };
-            if let Some(client) =
-                self.clients.iter().position(|client| client.pending.as_ref().is_some_and(matches_response))
-            {
-                self.on_response(client, &body);
+            let is_waiting = |client: &Client| client.pending.as_ref().is_some_and(matches_response);
+            if let Some(client_index) = self.clients.iter().position(is_waiting) {
+                self.on_response(client_index, &body);
             }
         }
 
-        for client in 0..self.clients.len() {
-            match &self.clients[client].pending {
-                Some(pending) if Instant::now() > pending.deadline => self.finish_request(client),
-                None if new_requests == NewRequests::Send => self.send_random_request(client),
+        for client_index in 0..self.clients.len() {
+            match &self.clients[client_index].pending {
+                Some(pending) if Instant::now() > pending.deadline => self.finish_request(client_index),
+                None if new_requests == NewRequests::Send => self.send_random_request(client_index),
                 _ => {}
             }
         }
     }
 
-    /// Sends a random request from `client`: 40% are reads, 30% writes and 30% compare-and-swaps.
-    fn send_random_request(&mut self, client: usize) {
-        let key = self.cluster.rng.random_range(0..KEY_COUNT).to_string();
+    /// Sends a random request from a client: 40% are reads, 30% writes and 30% compare-and-swaps.
+    fn send_random_request(&mut self, client_index: usize) {
+        let base_key = self.cluster.rng.random_range(0..KEY_COUNT).to_string();
         let kind = match self.cluster.rng.random_range(0..10) {
             0..4 => Kind::Get,
             4..7 => Kind::Put,
             _ => Kind::CompareAndSwap,
         };
 
-        let (key, mut action) = self.generator.next(&key, kind, self.requests_sent + 1);
+        let (key, mut action) = self.generator.next(&base_key, kind, self.requests_sent + 1);
         if let Action::CompareAndSwap { expect, .. } = &mut action {
-            // In this workload, a compare-and-swap can't expect the key to be absent.
+            // In this workload, a compare-and-swap can't expect the key to be absent, so use a placeholder value.
             expect.get_or_insert_with(|| "0.".into());
         }
-        self.send_request(client, key, action);
+        self.send_request(client_index, key, action);
     }
 
-    /// Sends a request from `client` to a random node, in the format of Maelstrom's key-value workload.
-    fn send_request(&mut self, client: usize, key: String, action: Action) {
+    /// Sends a request from a client to a random node, in the format of Maelstrom's key-value workload.
+    fn send_request(&mut self, client_index: usize, key: String, action: Action) {
         self.requests_sent += 1;
         let mut body = match &action {
             Action::Put { value, .. } => json!({ "type": "write", "value": value }),
@@ -184,20 +185,22 @@ impl Run {
         body["key"] = key.as_str().into();
         body["msg_id"] = self.requests_sent.into();
 
-        let Client { id, .. } = self.clients[client];
+        let Client { id, .. } = self.clients[client_index];
         let message = Line { src: format!("c{id}"), dest: self.cluster.random_node_name(), body };
         let call = Call { client: id, key, action, invoke: self.elapsed_nanos(), end: End::Unknown };
-        self.clients[client].pending =
-            Some(PendingRequest { message: message.clone(), call, deadline: Instant::now() + RESPONSE_TIMEOUT });
+        let deadline = Instant::now() + RESPONSE_TIMEOUT;
+        self.clients[client_index].pending = Some(PendingRequest { message: message.clone(), call, deadline });
         self.cluster.send(message);
     }
 
-    /// Completes the pending request of `client` with the outcome in the response's `body`.
-    fn on_response(&mut self, client: usize, body: &Value) {
+    /// Completes a client's pending request with the outcome in the response's `body`.
+    fn on_response(&mut self, client_index: usize, body: &Value) {
         let now = self.elapsed_nanos();
-        let Some(PendingRequest { message, call, .. }) = &mut self.clients[client].pending else { return };
+        let Some(PendingRequest { message, call, .. }) = &mut self.clients[client_index].pending else { return };
 
-        call.end = match (body["type"].as_str().unwrap_or_default(), body["code"].as_u64(), &mut call.action) {
+        let response_type = body["type"].as_str().unwrap_or_default();
+        let error_code = body["code"].as_u64();
+        call.end = match (response_type, error_code, &mut call.action) {
             ("read_ok", _, Action::Get { result }) => {
                 *result = Some(body["value"].as_str().map_or_else(|| body["value"].to_string(), str::to_owned));
                 End::Returned(now)
@@ -228,19 +231,19 @@ impl Run {
             }
         };
 
-        self.finish_request(client);
+        self.finish_request(client_index);
     }
 
-    /// Adds the pending request of `client` to the history. If its outcome is unknown, the client retires and one with
-    /// a new ID takes its place.
-    fn finish_request(&mut self, client: usize) {
-        let Some(PendingRequest { call, .. }) = self.clients[client].pending.take() else { return };
+    /// Adds a client's pending request to the history. If its outcome is unknown, the request may still take effect, so
+    /// the client retires and one with a new ID takes its place.
+    fn finish_request(&mut self, client_index: usize) {
+        let Some(PendingRequest { call, .. }) = self.clients[client_index].pending.take() else { return };
         match call.end {
             End::Returned(_) => self.generator.store(&call.key, &call.action),
             End::Failed(_) => {}
             End::Unknown => {
                 self.highest_client_id += 1;
-                self.clients[client].id = self.highest_client_id;
+                self.clients[client_index].id = self.highest_client_id;
             }
         }
         self.results.history.push(call);

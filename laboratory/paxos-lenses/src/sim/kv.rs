@@ -1,6 +1,6 @@
 //! `paxos sim kv`: simulates the key-value store and its clients in virtual time, and checks that the client history is
-//! linearizable. It reuses the runs of `paxos sweep`, with random faults and with snapshots as the only optional
-//! feature.
+//! linearizable. It reuses the runs of `paxos sweep`, in which a seed selects the faults to inject, with snapshots as
+//! the only optional feature.
 
 use std::process::ExitCode;
 
@@ -25,6 +25,7 @@ pub(super) fn run(flags: &Kv) -> anyhow::Result<ExitCode> {
         protocol: Some(flags.protocol.world().to_owned()),
         nodes: Some(flags.nodes),
         features: Some(vec![Feature::Snapshots]),
+        // Allow every kind of random fault, but no targeted ones ("aims").
         faults: Some(Faults { kinds: Kind::FAULTS.to_vec(), aims: Vec::new() }),
         ..Plan::default()
     };
@@ -32,6 +33,7 @@ pub(super) fn run(flags: &Kv) -> anyhow::Result<ExitCode> {
     let files =
         OutputFiles { history: flags.history.as_deref(), trace: flags.trace.as_deref(), first_seed: flags.seed };
     let seeds = (flags.seed, flags.seed + flags.runs);
+
     let stop = progress::stop_on_interrupt()?;
     let jobs = None; // use all cores
     let totals = run_seeds(&plan, seeds, &files, (jobs, flags.json), &stop)?;
@@ -40,13 +42,18 @@ pub(super) fn run(flags: &Kv) -> anyhow::Result<ExitCode> {
 
 /// Prints the results and returns the exit code.
 fn print_results(flags: &Kv, totals: &Totals) -> u8 {
-    let Kv { protocol, seed, runs: requested_runs, nodes, .. } = flags;
-    let runs = totals.next_seed - seed;
+    let Kv { protocol, seed: first_seed, runs: requested_runs, nodes, .. } = flags;
+    let runs = totals.next_seed - first_seed;
+
     let counts = &totals.counts;
     let [completed, rejected, unknown, retried, duplicate_commands, expired, undecided] =
-        OPERATION_COUNTERS.map(|counter| totals.tally.get(counter).copied().unwrap_or(0));
-    let [lost, duplicate_messages, crashes, replaced_disks, installed_snapshots] =
-        [Kind::Lost, Kind::Copied, Kind::Crashed, Kind::Replaced, Kind::Installed].map(|kind| counts.of(kind));
+        OPERATION_COUNTERS.map(|counter| totals.named_counters.get(counter).copied().unwrap_or(0));
+
+    let lost = counts.of(Kind::Lost);
+    let duplicate_messages = counts.of(Kind::Copied);
+    let crashes = counts.of(Kind::Crashed);
+    let replaced_disks = counts.of(Kind::Replaced);
+    let installed_snapshots = counts.of(Kind::Installed);
 
     let (verdict, exit_code, summary) = match &totals.violation {
         Some((failed_seed, violation)) => {
@@ -62,8 +69,9 @@ fn print_results(flags: &Kv, totals: &Totals) -> u8 {
             ("stopped", UNDECIDED, format!("stopped after {runs} of {requested_runs} runs: no violation was found"))
         }
         None if undecided > 0 => {
-            let runs = counted(undecided, "run");
-            let text = format!("undecided: no violation was found, but the history was too hard to check in {runs}");
+            let undecided_runs = counted(undecided, "run");
+            let text =
+                format!("undecided: no violation was found, but the history was too hard to check in {undecided_runs}");
             ("undecided", UNDECIDED, text)
         }
         None => {
@@ -74,22 +82,23 @@ fn print_results(flags: &Kv, totals: &Totals) -> u8 {
     };
 
     if flags.json {
-        let violated = totals.violation.as_ref();
-        let violated = violated.map(|(seed, violation)| json!({"seed": seed, "violation": violation.to_string()}));
+        let violation = totals.violation.as_ref();
+        let violation_json =
+            violation.map(|(seed, violation)| json!({"seed": seed, "violation": violation.to_string()}));
         let event_counts = counts.iter().map(|(kind, count)| (kind.name().to_owned(), count.into()));
         say(json!({
-            "verdict": verdict, "protocol": protocol.world(), "seed": seed, "runs": runs,
+            "verdict": verdict, "protocol": protocol.world(), "seed": first_seed, "runs": runs,
             "runs_wanted": requested_runs, "answered": completed, "refused": rejected, "unknown": unknown,
             "asked_again": retried, "twice": duplicate_commands, "expired": expired,
             "restored": installed_snapshots, "undecided": undecided, "choices": counts.choices,
             "delivered": counts.delivered, "happened": event_counts.collect::<serde_json::Map<_, _>>(),
-            "violated": violated,
+            "violated": violation_json,
         }));
         return exit_code;
     }
 
     say(format_args!(
-        "simulated {} from seed {seed}: {} completed, {rejected} rejected, {unknown} with an unknown outcome; {} \
+        "simulated {} from seed {first_seed}: {} completed, {rejected} rejected, {unknown} with an unknown outcome; {} \
          retried, {} duplicated in the log, {} expired",
         counted(runs, "run"),
         counted(completed, "operation"),

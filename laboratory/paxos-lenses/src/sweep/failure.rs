@@ -1,5 +1,5 @@
-//! Handles a seed that fails in a sweep: shrinks its run to a simpler one that still fails, saves that run, and works
-//! out the command that reproduces it.
+//! Handles a seed that fails in a sweep (a simulation of many seeds): shrinks its run to a simpler one that still
+//! fails, saves that run as a replayable script, and works out the command that reproduces it.
 
 use std::{
     fs, panic,
@@ -29,35 +29,34 @@ pub(super) fn shrink_and_save(
     stop: &AtomicBool,
 ) -> anyhow::Result<Broken> {
     let status_line = StatusLine::new("shrinking the failing run", flags.json);
-    let mut attempts = 0;
+    let mut attempt_count = 0;
 
-    // Some of the shrinking attempts can make a process panic. That is expected, so silence the panic messages.
+    // Some of the shrinking attempts can make a process panic. That is expected, so silence the panic messages. The
+    // callbacks below show progress and return whether to continue.
     let original_hook = panic::take_hook();
     panic::set_hook(Box::new(|_| {}));
 
-    let shrunk = original.shrunk(violation, &mut || {
-        attempts += 1;
-        status_line.set_message(format!("attempt {attempts}"));
+    let shrunk_combination = original.shrunk(violation, &mut || {
+        attempt_count += 1;
+        status_line.set_message(format!("attempt {attempt_count}"));
         !stop.load(Relaxed)
     });
 
-    let outcome = shrunk.run(ExtraOutputs { calls: true, ..ExtraOutputs::default() });
-    let violation = outcome.violation.as_ref().unwrap_or(violation);
-    let reproduce_command = format!("{} sweep {}", called(), shrunk.flags());
-    let script_text = shrunk.script(original, violation, &reproduce_command, &mut |remaining| {
-        status_line.set_message(format!("steps remaining: {remaining}"));
-        !stop.load(Relaxed)
-    });
+    let outcome = shrunk_combination.run(ExtraOutputs { calls: true, ..ExtraOutputs::default() });
+    let final_violation = outcome.violation.as_ref().unwrap_or(violation);
+    let reproduce_command = format!("{} sweep {}", called(), shrunk_combination.flags());
+    let script_text =
+        shrunk_combination.script(original, final_violation, &reproduce_command, &mut |remaining_steps| {
+            status_line.set_message(format!("steps remaining: {remaining_steps}"));
+            !stop.load(Relaxed)
+        });
 
     panic::set_hook(original_hook);
     status_line.clear();
 
-    let file = flags
-        .script
-        .clone()
-        .unwrap_or_else(|| PathBuf::from(format!("{}-{}.script", original.protocol, original.seed)));
+    let default_file = || PathBuf::from(format!("{}-{}.script", original.protocol, original.seed));
+    let file = flags.script.clone().unwrap_or_else(default_file);
     let mut script_path = None;
-    let mut history_path = None;
     if let Some(text) = script_text {
         script_path = Some(write_file(&file, text.as_bytes())?);
         // Print the script too, unless it is too long to read in a terminal.
@@ -66,17 +65,16 @@ pub(super) fn shrink_and_save(
         }
     }
 
-    // A script can't express the simulated operator's steps, so save them as plain text, but only if the user asked for
-    // a file.
+    // A simulation of the host has an operator, whose steps a script can't express. Save them as plain text, but only
+    // if the user asked for a file.
     if flags.script.is_some() && !outcome.steps.is_empty() {
-        write_file(
-            &file,
-            format!("To reproduce the failure: {reproduce_command}\n{}\n", outcome.steps.join("\n")).as_bytes(),
-        )?;
+        let text = format!("To reproduce the failure: {reproduce_command}\n{}\n", outcome.steps.join("\n"));
+        write_file(&file, text.as_bytes())?;
     }
 
     // Save the client history only if it shows the violation. Some violations are invisible to clients, for example if
     // two nodes have diverged but no client has read from both yet.
+    let mut history_path = None;
     if let Ok(Verdict::NotLinearizable(_)) = simulated::check_history(&outcome.calls) {
         let mut bytes = Vec::new();
         write_history(&outcome.calls, &mut bytes)?;
@@ -85,7 +83,7 @@ pub(super) fn shrink_and_save(
 
     Ok(Broken {
         seed: original.seed,
-        violation: violation.to_string(),
+        violation: final_violation.to_string(),
         combination: original.to_string(),
         again: reproduce_command,
         script: script_path,

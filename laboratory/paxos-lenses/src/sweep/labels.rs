@@ -12,7 +12,10 @@ pub(super) fn format_counts<'a>(counts: impl Iterator<Item = (&'a String, &'a u6
 
 /// Returns the label for `key`, which is the key itself unless [`LABELS`] has an entry for it.
 fn label(key: &str) -> &str {
-    LABELS.iter().find(|(candidate, _)| *candidate == key).map_or(key, |(_, label)| *label)
+    match LABELS.iter().find(|(candidate, _)| *candidate == key) {
+        Some((_, label)) => label,
+        None => key,
+    }
 }
 
 /// The (key, label) pairs for all counters whose label differs from their key.
@@ -39,12 +42,12 @@ const LABELS: &[(&str, &str)] = &[
     ("ballots opened", "ballots started"),
     ("snapshots taken over", "snapshots installed"),
     ("reads answered", "reads served"),
-    // Targeted faults
+    // Targeted faults, which aim at rare situations
     ("returns behind a partition", "absent voters returning behind a partition"),
     ("old copies", "restarts from an outdated copy"),
     ("answers held across an election", "replies held across an election"),
     ("stalls of disks", "disk stalls"),
-    // Features
+    // Optional features that a seed can turn on
     ("runs with changing members", "runs with membership changes"),
     ("runs with other quorums", "runs with non-majority quorums"),
     ("runs with joined messages", "runs with batched messages"),

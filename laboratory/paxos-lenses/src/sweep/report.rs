@@ -71,13 +71,14 @@ pub(super) struct Broken {
     /// A description of the service, features and faults that the seed selected.
     #[serde(default)]
     pub(super) combination: String,
-    /// The command that reproduces the failure with the shrunk run.
+    /// The command that reproduces the failure with the *shrunk* run, a simpler one that still fails.
     pub(super) again: String,
     /// The path of the run's script. If the violation is that of an invariant, replaying the script shows it.
     pub(super) script: Option<String>,
     /// The path of the client history, if the history shows the violation.
     pub(super) history: Option<String>,
-    /// The simulated operator's steps in the shrunk run. Only host simulations (`--protocol host`) have them.
+    /// The simulated operator's steps in the shrunk run. Only simulations of the host, the logic around a protocol in
+    /// complete nodes (`--protocol host`), have them.
     #[serde(default)]
     pub(super) steps: Vec<String>,
 }
@@ -171,43 +172,7 @@ impl Report {
     fn print_verdict(&self) {
         let runs = self.run_count();
         match &self.broken {
-            Some(failure) => {
-                if !failure.steps.is_empty() {
-                    say(format_args!(
-                        "the operator's steps after shrinking the run (results are indented):\n{}",
-                        failure.steps.join("\n")
-                    ));
-                }
-                say(format_violation(&failure.violation, failure.seed));
-
-                let program = called();
-                if !failure.combination.is_empty() {
-                    say(format_args!(
-                        "setup before shrinking (not every listed fault has to occur): {}",
-                        failure.combination
-                    ));
-                }
-                say(format_args!("to reproduce the failure: {}\n{SHRINKING_NOTE}", failure.again));
-                if let Some(history) = &failure.history {
-                    say(format_args!("to check the client history: {program} judge {}", quoted(history)));
-                }
-
-                match (&failure.script, failure.violation.parse::<Invariant>()) {
-                    (Some(script), Ok(_)) => {
-                        say(format_args!("to replay the saved script: {program} run {}", quoted(script)));
-                        // The script may be missing, because the shard may have run on another machine.
-                        if let Ok(text) = fs::read_to_string(script) {
-                            print_play_hint(&text, script);
-                        }
-                    }
-                    // Replaying a script checks only the invariants, so it won't show this violation.
-                    (Some(script), Err(_)) => say(format_args!(
-                        "to see the run's steps (a script can't reproduce this kind of violation): {program} run {}",
-                        quoted(script)
-                    )),
-                    (None, _) => {}
-                }
-            }
+            Some(failure) => print_failure(failure),
             None if self.is_complete() && self.has_unchecked_history() => {
                 say("undecided: no violation was found, but some client histories were too hard to check");
             }
@@ -228,6 +193,39 @@ impl Report {
                 say(format_args!("undecided: no violation was found, but the results cover only {runs} of {seeds}"));
             }
         }
+    }
+}
+
+/// Prints a failing seed's violation, and the commands that reproduce and examine it.
+fn print_failure(failure: &Broken) {
+    let Broken { seed, violation, combination, again: reproduce_command, script, history, steps } = failure;
+    if !steps.is_empty() {
+        say(format_args!("the operator's steps after shrinking the run (results are indented):\n{}", steps.join("\n")));
+    }
+    say(format_violation(violation, *seed));
+
+    let program = called();
+    if !combination.is_empty() {
+        say(format_args!("setup before shrinking (not every listed fault has to occur): {}", combination));
+    }
+    say(format_args!("to reproduce the failure: {}\n{SHRINKING_NOTE}", reproduce_command));
+    if let Some(history) = history {
+        say(format_args!("to check the client history: {program} judge {}", quoted(history)));
+    }
+
+    let Some(script_path) = script else { return };
+    if violation.parse::<Invariant>().is_ok() {
+        say(format_args!("to replay the saved script: {program} run {}", quoted(script_path)));
+        // The script may be missing, because the shard may have run on another machine.
+        if let Ok(text) = fs::read_to_string(script_path) {
+            print_play_hint(&text, script_path);
+        }
+    } else {
+        // Replaying a script checks only the invariants, so it won't show this violation.
+        say(format_args!(
+            "to see the run's steps (a script can't reproduce this kind of violation): {program} run {}",
+            quoted(script_path)
+        ));
     }
 }
 
@@ -289,47 +287,7 @@ fn merge(reports: Vec<Report>) -> Result<(Report, Vec<(u64, u64)>), String> {
     let mut merged = reports.next().ok_or("there is nothing to merge")?;
 
     for other in reports {
-        // Check that both reports belong to the same sweep.
-        for (property, expected, actual) in [
-            ("protocols", Some(&merged.protocol), Some(&other.protocol)),
-            ("mutants", merged.mutant.as_ref(), other.mutant.as_ref()),
-            ("versions", Some(&merged.version), Some(&other.version)),
-            ("commits", merged.commit.as_ref(), other.commit.as_ref()),
-            ("features", merged.features.as_ref(), other.features.as_ref()),
-            ("faults", merged.faults.as_ref(), other.faults.as_ref()),
-        ] {
-            if expected != actual {
-                let [expected, actual] =
-                    [expected, actual].map(|value| value.map_or("(not specified)", String::as_str));
-                return Err(format!("cannot merge results from different {property}: {expected} and {actual}"));
-            }
-        }
-        if merged.of != other.of {
-            let [expected, actual] = [merged.of, other.of].map(|(first, end)| format!("{first}..{end}"));
-            return Err(format!(
-                "cannot merge results from different seed ranges: {expected} and {actual}\n\
-                 help: give every part of a sweep the same --seeds, and split them with --shard"
-            ));
-        }
-        if merged.failing_ms != other.failing_ms {
-            return Err("cannot merge results with different values of --failing".to_owned());
-        }
-        if merged.nodes != other.nodes {
-            let expected = merged.nodes;
-            let actual = other.nodes;
-            return Err(format!("cannot merge results with different numbers of nodes: {expected} and {actual}"));
-        }
-        if (merged.spare, &merged.drawn) != (other.spare, &other.drawn) {
-            return Err("cannot merge results with different values of --nodes or --spare".to_owned());
-        }
-        // This check comes last, because most of the differences above also change the fingerprint.
-        if merged.first_run != other.first_run {
-            return Err(format!(
-                "cannot merge results in which seed {} produced different runs\n\
-                 note: the parts were probably run with different code, or only some of them with --trace",
-                merged.of.0
-            ));
-        }
+        check_same_sweep(&merged, &other)?;
 
         merged.seeds.extend(other.seeds);
         merged.choices += other.choices;
@@ -338,17 +296,71 @@ fn merge(reports: Vec<Report>) -> Result<(Report, Vec<(u64, u64)>), String> {
         for (counter, count) in other.counts {
             *merged.counts.entry(counter).or_default() += count;
         }
+
         let failures = [merged.broken.take(), other.broken];
         merged.broken = failures.into_iter().flatten().min_by_key(|failure| failure.seed);
     }
 
+    // The merged report is meant to cover the whole sweep.
     merged.wanted = merged.of;
+    let overlaps = coalesce(&mut merged.seeds);
+    Ok((merged, overlaps))
+}
 
-    // Coalesce the seed ranges that touch or overlap.
-    merged.seeds.sort_unstable();
+/// Checks that two reports come from the same sweep. The error names the first difference.
+fn check_same_sweep(report: &Report, other: &Report) -> Result<(), String> {
+    for (property, expected, actual) in [
+        ("protocols", Some(&report.protocol), Some(&other.protocol)),
+        ("mutants", report.mutant.as_ref(), other.mutant.as_ref()),
+        ("versions", Some(&report.version), Some(&other.version)),
+        ("commits", report.commit.as_ref(), other.commit.as_ref()),
+        ("features", report.features.as_ref(), other.features.as_ref()),
+        ("faults", report.faults.as_ref(), other.faults.as_ref()),
+    ] {
+        if expected != actual {
+            let [expected, actual] = [expected, actual].map(|value| value.map_or("(not specified)", String::as_str));
+            return Err(format!("cannot merge results from different {property}: {expected} and {actual}"));
+        }
+    }
+
+    if report.of != other.of {
+        let [expected, actual] = [report.of, other.of].map(|(first, end)| format!("{first}..{end}"));
+        return Err(format!(
+            "cannot merge results from different seed ranges: {expected} and {actual}\n\
+                 help: give every part of a sweep the same --seeds, and split them with --shard"
+        ));
+    }
+    if report.failing_ms != other.failing_ms {
+        return Err("cannot merge results with different values of --failing".to_owned());
+    }
+    if report.nodes != other.nodes {
+        let expected = report.nodes;
+        let actual = other.nodes;
+        return Err(format!("cannot merge results with different numbers of nodes: {expected} and {actual}"));
+    }
+    if (report.spare, &report.drawn) != (other.spare, &other.drawn) {
+        return Err("cannot merge results with different values of --nodes or --spare".to_owned());
+    }
+
+    // This check comes last, because most of the differences above also change the fingerprint.
+    if report.first_run != other.first_run {
+        let (first_seed, _) = report.of;
+        return Err(format!(
+            "cannot merge results in which seed {} produced different runs\n\
+                 note: the parts were probably run with different code, or only some of them with --trace",
+            first_seed
+        ));
+    }
+    Ok(())
+}
+
+/// Sorts `ranges` and joins those that touch or overlap. Returns the overlaps.
+fn coalesce(ranges: &mut Vec<(u64, u64)>) -> Vec<(u64, u64)> {
+    ranges.sort_unstable();
+
     let mut coalesced: Vec<(u64, u64)> = Vec::new();
-    let mut overlaps: Vec<_> = Vec::new();
-    for (first, end) in merged.seeds {
+    let mut overlaps = Vec::new();
+    for &(first, end) in &*ranges {
         match coalesced.last_mut() {
             Some((_, previous_end)) if first <= *previous_end => {
                 if first < *previous_end {
@@ -359,8 +371,9 @@ fn merge(reports: Vec<Report>) -> Result<(Report, Vec<(u64, u64)>), String> {
             _ => coalesced.push((first, end)),
         }
     }
-    merged.seeds = coalesced;
-    Ok((merged, overlaps))
+
+    *ranges = coalesced;
+    overlaps
 }
 
 #[cfg(test)]

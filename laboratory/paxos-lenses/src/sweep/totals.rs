@@ -1,5 +1,5 @@
-//! Adds up the results of a sweep's runs and writes their client histories and traces. Runs finish in any order, but
-//! they are added in seed order, so the output doesn't depend on the number of threads.
+//! Adds up the results of a sweep's runs, one for each seed, and writes their client histories and traces. Runs finish
+//! in any order, but they are added in seed order, so the output doesn't depend on the number of threads.
 
 use std::{
     collections::BTreeMap,
@@ -69,7 +69,7 @@ pub(crate) struct Totals {
     /// The steps, faults and other events that the simulator counted.
     pub(crate) counts: Counts,
     /// Additional counters by name, such as the outcomes of client operations.
-    pub(crate) tally: BTreeMap<&'static str, u64>,
+    pub(crate) named_counters: BTreeMap<&'static str, u64>,
     /// The virtual time of all runs. Each run is rounded to milliseconds first, so merging a sweep's shards gives the
     /// same sum as running it whole.
     pub(super) simulated_ms: u64,
@@ -89,8 +89,12 @@ impl Totals {
         check_directories(&[history, trace])?;
 
         let history_file = history.map(ResultFile::create).transpose()?;
-        let trace = trace.map(|file| Trace::new(ResultFile::create(file)?, NodeSet::first(nodes)).finish());
-        Ok(Self { next_seed: first_seed, history_file, trace_file: trace.transpose()?, ..Self::default() })
+        let trace_file = match trace {
+            // Write only the trace's header. Each run's steps are appended as it is added.
+            Some(path) => Some(Trace::new(ResultFile::create(path)?, NodeSet::first(nodes)).finish()?),
+            None => None,
+        };
+        Ok(Self { next_seed: first_seed, history_file, trace_file, ..Self::default() })
     }
 
     /// Adds a seed's results, or buffers them until the results of all lower seeds have been added.
@@ -103,13 +107,14 @@ impl Totals {
             self.counts.merge(&outcome.counts);
             self.simulated_ms += outcome.milliseconds;
             for (counter, count) in outcome.tally {
-                *self.tally.entry(counter).or_default() += count;
+                *self.named_counters.entry(counter).or_default() += count;
             }
 
-            for (file, bytes) in [(&mut self.history_file, history), (&mut self.trace_file, outcome.trace)] {
-                if let Some(file) = file {
-                    file.write_all(&bytes)?;
-                }
+            if let Some(file) = &mut self.history_file {
+                file.write_all(&history)?;
+            }
+            if let Some(file) = &mut self.trace_file {
+                file.write_all(&outcome.trace)?;
             }
 
             self.violation = outcome.violation.map(|violation| (self.next_seed, violation));
@@ -120,17 +125,20 @@ impl Totals {
 
     /// Flushes the output files. Call this after the last run.
     pub(crate) fn finish(&mut self) -> io::Result<()> {
-        [&mut self.history_file, &mut self.trace_file].into_iter().flatten().try_for_each(ResultFile::flush)
+        for file in [&mut self.history_file, &mut self.trace_file].into_iter().flatten() {
+            file.flush()?;
+        }
+        Ok(())
     }
 
     /// Returns the number of events of each kind, by name. Kinds that never occurred have a count of 0.
     pub(super) fn counts_by_name(&self) -> BTreeMap<String, u64> {
-        let kinds = self.counts.iter().map(|(kind, count)| (kind.name(), count));
+        let random_events = self.counts.iter().map(|(kind, count)| (kind.name(), count));
         let targeted_faults = Aim::ALL.iter().map(|aim| (aim.name(), self.counts.of_aim(*aim)));
 
         let mut counts = BTreeMap::new();
-        // Add up the counts that share a name, because the host simulation reports its faults in the tally.
-        for (name, count) in kinds.chain(targeted_faults).chain(self.tally.clone()) {
+        // Add up the counts that share a name, because `--protocol host` reports its faults in `named_counters`.
+        for (name, count) in random_events.chain(targeted_faults).chain(self.named_counters.clone()) {
             *counts.entry(name.to_owned()).or_default() += count;
         }
         counts

@@ -1,4 +1,5 @@
-//! Lays out a space-time diagram row by row and generates its SVG.
+//! Lays out a space-time diagram row by row and generates its SVG. A *step* is one input to a node and its effects.
+//! Steps that are *routine*, such as a heartbeat that changes nothing, are left out.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -21,8 +22,8 @@ pub(super) struct Canvas {
     nodes: Vec<NodeId>,
     /// The vertical position of the next free row, in pixels from the top.
     pub(super) next_y: usize,
-    /// For each node, whether it is currently up, and the vertical position at which it last crashed or started.
-    node_states: BTreeMap<NodeId, (bool, usize)>,
+    /// For each node, its status and the vertical position at which it last crashed or started.
+    lifelines: BTreeMap<NodeId, (NodeStatus, usize)>,
     /// The SVG elements for node lines and arrows. They come first in the file, so that text is drawn over them.
     shapes_svg: String,
     /// The SVG elements for labels and symbols.
@@ -35,6 +36,12 @@ pub(super) struct Canvas {
     rollback_point: Option<RollbackPoint>,
     /// Whether any routine messages have been left out, in which case the diagram ends with a note.
     pub(super) has_omitted_messages: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum NodeStatus {
+    Up,
+    Down,
 }
 
 /// A snapshot of how much has been drawn on a canvas.
@@ -63,10 +70,16 @@ pub(super) struct Departure {
     pub(super) is_routine: bool,
 }
 
+#[derive(Clone, Copy)]
+enum Fate {
+    Delivered,
+    Lost,
+}
+
 impl Canvas {
     pub(super) fn new(nodes: NodeSet) -> Self {
-        let node_states = nodes.iter().map(|node| (node, (true, TOP_MARGIN))).collect();
-        Self { nodes: nodes.iter().collect(), next_y: TOP_MARGIN + ROW_HEIGHT, node_states, ..Self::default() }
+        let lifelines = nodes.iter().map(|node| (node, (NodeStatus::Up, TOP_MARGIN))).collect();
+        Self { nodes: nodes.iter().collect(), next_y: TOP_MARGIN + ROW_HEIGHT, lifelines, ..Self::default() }
     }
 
     pub(super) fn enable_vote_marks(&mut self, voters: SlotVoters, is_log: bool) {
@@ -75,7 +88,8 @@ impl Canvas {
 
     pub(super) fn draw_violation(&mut self, invariant: &str) {
         self.end_step();
-        self.draw_label("bad strong", 0, false, &format!("✗ violates {invariant}"));
+        let prefer_left = false;
+        self.draw_label("bad strong", 0, prefer_left, &format!("✗ violates {invariant}"));
     }
 
     pub(super) fn height(&self) -> usize {
@@ -114,7 +128,7 @@ impl Canvas {
         // Add the colour legend at the bottom and the node names at the top.
         _ = writeln!(svg, "<text class=\"note\" x=\"4\" y=\"{}\">phases:</text>", self.next_y + ROW_HEIGHT);
         for (position, phase) in Phase::ALL.into_iter().enumerate() {
-            let x = SIDE_MARGIN + position * 65;
+            let x = SIDE_MARGIN + position * LEGEND_SPACING;
             _ = writeln!(svg, "<text class=\"{phase}\" x=\"{x}\" y=\"{}\">{phase}</text>", self.next_y + ROW_HEIGHT);
         }
         for (position, node) in self.nodes.iter().enumerate() {
@@ -129,7 +143,8 @@ impl Canvas {
     /// Returns the horizontal position of a column, in pixels. With three nodes or fewer, the columns are further
     /// apart, which leaves more space for labels.
     fn column_x(&self, column: usize) -> usize {
-        SIDE_MARGIN + column * if self.nodes.len() <= 3 { 120 } else { 85 }
+        let column_width = if self.nodes.len() <= 3 { 120 } else { 85 };
+        SIDE_MARGIN + column * column_width
     }
 
     fn width(&self) -> usize {
@@ -144,16 +159,19 @@ impl Canvas {
     fn draw_lifeline(&mut self, node: NodeId) {
         let x = self.node_x(node);
         let end_y = self.next_y;
-        let (is_up, start_y) = self.node_states.get(&node).copied().unwrap_or((true, TOP_MARGIN));
-        let class = if is_up { "up" } else { "down" };
+        let (status, start_y) = self.lifelines.get(&node).copied().unwrap_or((NodeStatus::Up, TOP_MARGIN));
+        let class = match status {
+            NodeStatus::Up => "up",
+            NodeStatus::Down => "down",
+        };
         _ = writeln!(self.shapes_svg, "<path class=\"{class}\" d=\"M{x},{} V{end_y}\"/>", start_y);
     }
 
     /// Ends the current segment of a node's line when it crashes or restarts.
-    pub(super) fn set_node_up(&mut self, node: NodeId, is_up: bool) {
+    pub(super) fn set_node_status(&mut self, node: NodeId, status: NodeStatus) {
         self.end_step();
         self.draw_lifeline(node);
-        self.node_states.insert(node, (is_up, self.next_y));
+        self.lifelines.insert(node, (status, self.next_y));
     }
 
     /// Ends the current step, and erases it if all its events were routine.
@@ -187,7 +205,7 @@ impl Canvas {
             RollbackPoint { next_y: self.next_y, shapes_len: self.shapes_svg.len(), text_len: self.text_svg.len() };
         self.rollback_point = departure.is_routine.then_some(point);
         self.heartbeats.is_handling_heartbeat = is_heartbeat(phase, text);
-        self.draw_arrow(link, departure.y, phase, false, text);
+        self.draw_arrow(link, departure.y, phase, Fate::Delivered, text);
     }
 
     pub(super) fn on_dropped(&mut self, link: (NodeId, NodeId), departure: Departure, phase: Phase, text: &str) {
@@ -195,7 +213,7 @@ impl Canvas {
             self.has_omitted_messages = true;
         } else {
             self.end_step();
-            self.draw_arrow(link, departure.y, phase, true, &format!("lost: {text}"));
+            self.draw_arrow(link, departure.y, phase, Fate::Lost, &format!("lost: {text}"));
         }
     }
 
@@ -214,20 +232,26 @@ impl Canvas {
             // Bold letters are wider.
             label::wrap(text, if class.contains("strong") { space * 7 / 8 } else { space })
         };
-        let preferred_side = wrap_on_side(prefer_left);
-        let other_side = wrap_on_side(!prefer_left);
-        let (is_left, lines) = if other_side.len() < preferred_side.len() {
-            (!prefer_left, other_side)
-        } else {
-            (prefer_left, preferred_side)
-        };
-        let (label_x, side) = if is_left { (x - LABEL_GAP, " left") } else { (x + LABEL_GAP, "") };
 
-        _ = write!(self.text_svg, "<text class=\"{class}{side}\" x=\"{label_x}\" y=\"{}\">", self.next_y + 4);
+        let preferred_lines = wrap_on_side(prefer_left);
+        let other_lines = wrap_on_side(!prefer_left);
+        let (is_left, lines) = if other_lines.len() < preferred_lines.len() {
+            (!prefer_left, other_lines)
+        } else {
+            (prefer_left, preferred_lines)
+        };
+        let (label_x, side_class) = if is_left { (x - LABEL_GAP, " left") } else { (x + LABEL_GAP, "") };
+
+        _ = write!(
+            self.text_svg,
+            "<text class=\"{class}{side_class}\" x=\"{label_x}\" y=\"{}\">",
+            self.next_y + BASELINE_OFFSET
+        );
         if lines.len() > 1 {
             // The title gives screen readers and searches the whole label in one piece.
             _ = write!(self.text_svg, "<title>{}</title>", escape_xml(text));
         }
+
         self.text_svg += &escape_xml(lines[0].trim_end());
         for line in &lines[1..] {
             _ = write!(
@@ -253,7 +277,7 @@ impl Canvas {
         _ = writeln!(
             self.text_svg,
             "<text class=\"{class} middle\" x=\"{x}\" y=\"{}\">{symbol}</text>",
-            self.next_y + 4
+            self.next_y + BASELINE_OFFSET
         );
         let is_rightmost = self.nodes.len() > 1 && self.nodes.last() == Some(&node);
         self.draw_label(class, x, is_rightmost, text);
@@ -270,21 +294,23 @@ impl Canvas {
         }
 
         let affected_slots = voters.voted(slot, ballot, &value, *nodes);
-        let votes = votes_cast
-            .range((slot, Ballot::FAST, String::new())..)
-            .take_while(|((vote_slot, ..), _)| affected_slots.contains(vote_slot));
-        let quorum_votes = votes.filter(|((slot, ballot, _), nodes)| voters.is_quorum(*slot, *ballot, **nodes));
-        let decisions = quorum_votes.map(|((slot, _, value), _)| (*slot, value.clone()));
-        let new_decisions: Vec<_> = decisions
-            .filter(|decision| chosen.insert(decision.clone()))
-            .map(|(slot, value)| (voters.name(slot), value))
-            .collect();
+        let first_key = (slot, Ballot::FAST, String::new()); // `FAST` is the lowest ballot
+        let mut new_decisions = Vec::new();
+        for ((vote_slot, vote_ballot, vote_value), nodes) in votes_cast.range(first_key..) {
+            if !affected_slots.contains(vote_slot) {
+                break;
+            }
+            let has_quorum = voters.is_quorum(*vote_slot, *vote_ballot, *nodes);
+            if has_quorum && chosen.insert((*vote_slot, vote_value.clone())) {
+                new_decisions.push((voters.name(*vote_slot), vote_value.clone()));
+            }
+        }
 
         if !is_log {
             self.draw_event(node, "✔", "decide", &format!("votes for {value}"));
         }
-        for (slot, value) in new_decisions {
-            let slot_prefix = if is_log { format!("{slot}: ") } else { String::new() };
+        for (slot_name, value) in new_decisions {
+            let slot_prefix = if is_log { format!("{slot_name}: ") } else { String::new() };
             self.keep_step();
             self.draw_event(node, "◆", "decide strong", &format!("{slot_prefix}{value} is chosen"));
         }
@@ -292,12 +318,13 @@ impl Canvas {
 
     /// Draws the arrow for a message that was sent at `sent_y` and now arrives or is lost. A lost message's arrow stops
     /// halfway. The label is next to the end of the arrow, on the sender's side.
-    fn draw_arrow(&mut self, (from, to): (NodeId, NodeId), sent_y: usize, phase: Phase, is_lost: bool, text: &str) {
+    fn draw_arrow(&mut self, (from, to): (NodeId, NodeId), sent_y: usize, phase: Phase, fate: Fate, text: &str) {
         if from == to {
             return self.draw_event(to, "↺", phase.name(), text);
         }
 
-        let end_y = self.next_y - 6;
+        let is_lost = matches!(fate, Fate::Lost);
+        let end_y = self.next_y - ARROW_TIP_OFFSET;
         // The arrow always descends by at least half a row.
         let start_y = sent_y.min(end_y.saturating_sub(ROW_HEIGHT / 2));
         let start_x = self.node_x(from);
@@ -308,11 +335,16 @@ impl Canvas {
         let class = format!("{phase}{}", if is_lost { " lost" } else { "" });
         _ = writeln!(self.shapes_svg, "<path class=\"{class}\" d=\"M{start_x},{start_y} L{end_x},{end_y}\"/>");
         if is_lost {
-            _ = writeln!(self.text_svg, "<text class=\"bad middle\" x=\"{end_x}\" y=\"{}\">✗</text>", end_y + 4);
+            _ = writeln!(
+                self.text_svg,
+                "<text class=\"bad middle\" x=\"{end_x}\" y=\"{}\">✗</text>",
+                end_y + BASELINE_OFFSET
+            );
         } else {
             // The arrowhead is a triangle with its tip at the end of the line.
             let base_x = if points_right { end_x - 7 } else { end_x + 7 };
-            let (top, bottom) = (end_y - 4, end_y + 3);
+            let top = end_y - 4;
+            let bottom = end_y + 3;
             _ = writeln!(
                 self.shapes_svg,
                 "<path class=\"{phase} head\" d=\"M{end_x},{end_y} L{base_x},{top} V{bottom} z\"/>"
@@ -342,5 +374,11 @@ const ROW_HEIGHT: usize = 24;
 const LINE_HEIGHT: usize = 14;
 /// The distance between a label and its column, in pixels.
 const LABEL_GAP: usize = 9;
+/// How far the baseline of text lies below its row's position, in pixels.
+const BASELINE_OFFSET: usize = 4;
+/// How far above its row's position an arrow ends, in pixels.
+const ARROW_TIP_OFFSET: usize = 6;
+/// The distance between two entries in the legend, in pixels.
+const LEGEND_SPACING: usize = 65;
 /// The maximum number of undelivered messages that the last rows list for each link.
 const MAX_LISTED_MESSAGES: usize = 3;

@@ -11,7 +11,7 @@ use paxos_process::NodeId;
 /// Tracks as much of a run's history as is needed to decide whether a message is routine.
 #[derive(Clone, Debug, Default)]
 pub(super) struct HeartbeatTracker {
-    /// The highest round seen in a heartbeat or reply, keyed by sender, recipient and ballot.
+    /// The highest round seen in a heartbeat or reply, keyed by sender, recipient and ballot (or Raft term).
     highest_rounds: BTreeMap<(NodeId, NodeId, String), u64>,
     /// Whether the current step is handling a heartbeat.
     pub(super) is_handling_heartbeat: bool,
@@ -27,9 +27,11 @@ impl HeartbeatTracker {
             return false;
         }
 
+        // The second word is the ballot or term, and the word after "round" is the round.
         let mut words = text.split([' ', ',']);
         let ballot = words.nth(1).unwrap_or_default().to_owned();
-        let round = words.skip_while(|word| *word != "round").nth(1).and_then(|round| round.parse().ok()).unwrap_or(0);
+        let round_text = words.skip_while(|word| *word != "round").nth(1);
+        let round = round_text.and_then(|digits| digits.parse().ok()).unwrap_or(0);
 
         let highest_round = self.highest_rounds.entry((from, to, ballot)).or_default();
         let is_routine = round <= *highest_round;

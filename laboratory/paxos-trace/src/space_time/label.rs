@@ -5,11 +5,13 @@
 /// that is too long.
 pub(super) fn wrap(mut text: &str, max_width: usize) -> Vec<&str> {
     let mut lines = Vec::new();
-    while let Some(end) = first_overflow(text, max_width) {
-        let fitting = &text[..end];
-        let after_field = fitting.rfind(", ").max(fitting.rfind("; ")).map(|index| index + 2);
-        let after_word = fitting.rfind(' ').map(|index| index + 1);
-        let (line, rest) = text.split_at(after_field.or(after_word).unwrap_or(end));
+    while let Some(overflow_offset) = first_overflow(text, max_width) {
+        let fitting_text = &text[..overflow_offset];
+        let after_field = fitting_text.rfind(", ").max(fitting_text.rfind("; ")).map(|index| index + 2);
+        let after_word = fitting_text.rfind(' ').map(|index| index + 1);
+        let break_offset = after_field.or(after_word).unwrap_or(overflow_offset);
+
+        let (line, rest) = text.split_at(break_offset);
         lines.push(line);
         text = rest;
     }

@@ -16,7 +16,8 @@ use crate::{basic_header, basic_world};
 /// survives the crash, a link that is cut and restored, and a decision.
 fn record_example_run() -> Vec<u8> {
     let mut recorder = Recorder::of_world(Vec::new(), &basic_header());
-    Script::parse(include_str!("../forms/story.script")).unwrap().replay(basic_world(), &mut recorder).unwrap();
+    let script = Script::parse(include_str!("../forms/story.script")).unwrap();
+    script.replay(basic_world(), &mut recorder).unwrap();
     recorder.finish().unwrap()
 }
 
@@ -40,20 +41,22 @@ fn every_output_format_matches_its_golden_file() {
     let run = Run::read(recording.as_slice()).unwrap();
     let replayed = replay(std::slice::from_ref(&run), basic_world(), &mut mermaid).unwrap();
     replay(&[run], basic_world(), &mut space_time).unwrap();
+
     assert_matches_golden("forms/story.mmd", &mermaid.finish());
     assert_matches_golden("forms/story.svg", &space_time.finish());
 
-    let commands_only =
+    // Convert the run back to a script, which must lead to the same final state.
+    let unannotated_script =
         write_path(&basic_header(), "A story with all that can be drawn.", basic_world(), &replayed.choices);
-    let replayed_script = Script::parse(&commands_only).unwrap().replay(basic_world(), &mut ()).unwrap();
+    let replayed_script = Script::parse(&unannotated_script).unwrap().replay(basic_world(), &mut ()).unwrap();
     assert!(replayed_script.world == replayed.world, "the script gives the same world as the run");
     assert_matches_golden("forms/story.script", &replayed_script.text);
 }
 
 #[test]
 fn a_script_may_contain_the_end_of_a_raw_string() {
-    let test = rust_test("", "a \"# b \"### c", &[], "", "", "");
-    assert!(test.contains("r####\"a \"# b \"### c\"####;"), "{test}");
+    let test_source = rust_test("", "a \"# b \"### c", &[], "", "", "");
+    assert!(test_source.contains("r####\"a \"# b \"### c\"####;"), "{test_source}");
 }
 
 /// A diagram of one node is as wide as a diagram of three, so that its labels aren't cut off.
@@ -63,5 +66,6 @@ fn a_single_node_diagram_is_wide_enough_for_its_labels() {
     let mut world = World::new(header.setting(), |id| Replica::<String>::new(id, header.quorums));
     let mut diagram = SpaceTime::new(NodeSet::first(1));
     world.apply(&Choice::Request(NodeId(1), Request::Propose("blue".to_owned())), &mut diagram);
+
     assert!(diagram.finish().contains(">client: propose blue</text>"));
 }

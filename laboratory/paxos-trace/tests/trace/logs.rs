@@ -1,5 +1,5 @@
-//! Tests runs of replicated logs (Multi-Paxos and Raft): what their diagrams show, and that the alternative spellings
-//! of their messages are accepted.
+//! Tests runs of replicated logs (Multi-Paxos and Raft), written as scripts for a simulated cluster. The tests check
+//! what their diagrams show, and that scripts and recordings may spell some messages in two ways.
 
 use std::fs;
 
@@ -24,20 +24,23 @@ fn raft_world(header: &Header) -> World<paxos_raft::Replica<String>> {
 fn diagram_labels(protocol: &str, commands: &str) -> Vec<Vec<String>> {
     let script = Script::parse(&format!("protocol {protocol}\n{ELECT_N1}{commands}")).unwrap();
     let svg = if protocol == "raft" {
-        let mut drawing = SpaceTime::with_votes(script.header.quorums, true);
-        script.replay(raft_world(&script.header), &mut drawing).unwrap();
-        drawing.finish()
+        let mut diagram = SpaceTime::with_votes(script.header.quorums, true);
+        script.replay(raft_world(&script.header), &mut diagram).unwrap();
+        diagram.finish()
     } else {
-        let mut drawing = SpaceTime::with_votes(script.header.quorums, true);
-        script.replay(multi_world(&script.header), &mut drawing).unwrap();
-        drawing.finish()
+        let mut diagram = SpaceTime::with_votes(script.header.quorums, true);
+        script.replay(multi_world(&script.header), &mut diagram).unwrap();
+        diagram.finish()
     };
 
-    let visible_lines = |label: &str| {
-        let parts = label.split('<').filter_map(|part| part.split_once('>'));
-        parts.filter(|(tag, text)| *tag != "title" && !text.is_empty()).map(|(_, text)| text.to_owned()).collect()
-    };
     svg.lines().filter(|line| line.starts_with("<text")).map(visible_lines).collect()
+}
+
+/// Returns the lines of text in an SVG `<text>` element, except for its `<title>`, which isn't drawn.
+fn visible_lines(element: &str) -> Vec<String> {
+    let tags_and_texts = element.split('<').filter_map(|part| part.split_once('>'));
+    let visible = tags_and_texts.filter(|(tag, text)| *tag != "title" && !text.is_empty());
+    visible.map(|(_, text)| text.to_owned()).collect()
 }
 
 /// Counts the labels that contain `needle` in the diagram for `commands`.
@@ -71,12 +74,12 @@ fn only_heartbeats_with_an_effect_are_drawn() {
 #[test]
 fn a_heartbeat_that_deposes_a_leader_is_drawn() {
     let elect_rival = "cut n1\nrequest n2 campaign\nstabilize\nheal\n";
-    assert_eq!(count_labels("multi", &format!("{elect_rival}{HEARTBEAT}"), "Heartbeat b1.1"), 2, "n2 and n3 refuse it");
-    assert_eq!(
-        count_labels("multi", &format!("{elect_rival}fire n2 Heartbeat\nstabilize"), "Heartbeat b1.2"),
-        1,
-        "n1 follows it"
-    );
+
+    let old_leader_heartbeat = format!("{elect_rival}{HEARTBEAT}");
+    assert_eq!(count_labels("multi", &old_leader_heartbeat, "Heartbeat b1.1"), 2, "n2 and n3 refuse it");
+
+    let new_leader_heartbeat = format!("{elect_rival}fire n2 Heartbeat\nstabilize");
+    assert_eq!(count_labels("multi", &new_leader_heartbeat, "Heartbeat b1.2"), 1, "n1 follows it");
 }
 
 #[test]
@@ -107,18 +110,19 @@ fn scripts_and_runs_with_the_short_spelling_give_the_same_world() {
     let text =
         format!("protocol multi\n{ELECT_N1}request n1 propose a\ndeliver n1 n2 Accept b1.1 s0 a, chosen below s0\n");
     let script = Script::parse(&text).unwrap();
+
     let new_world = || multi_world(&script.header);
     let mut recorder = Recorder::of_world(Vec::new(), &script.header);
     let original = script.replay(new_world(), &mut recorder).unwrap();
 
-    assert!(Script::parse(&shorten(&text)).unwrap().replay(new_world(), &mut ()).unwrap().world == original.world);
+    let short_script = Script::parse(&shorten(&text)).unwrap();
+    assert!(short_script.replay(new_world(), &mut ()).unwrap().world == original.world);
 
     let short_recording = shorten(&String::from_utf8(recorder.finish().unwrap()).unwrap());
-    assert!(
-        replay(&[Run::read(short_recording.as_bytes()).unwrap()], new_world(), &mut ()).unwrap().world
-            == original.world
-    );
+    let short_run = Run::read(short_recording.as_bytes()).unwrap();
+    assert!(replay(&[short_run], new_world(), &mut ()).unwrap().world == original.world);
 
+    // `golden` replays the scripts in a directory, checks their text and returns how many there are.
     let directory = tempfile::tempdir().unwrap();
     fs::write(directory.path().join("short.script"), shorten(&original.text)).unwrap();
     assert_eq!(golden(directory.path(), multi_world), 1);

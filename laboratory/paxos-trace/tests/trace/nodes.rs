@@ -17,32 +17,35 @@ use crate::{basic_header, basic_world};
 const N1: NodeId = NodeId(1);
 
 /// One recorder for each of the three nodes.
-struct NodeRecorders(BTreeMap<NodeId, Recorder<Vec<u8>>>);
+struct NodeRecorders {
+    by_node: BTreeMap<NodeId, Recorder<Vec<u8>>>,
+}
 
 impl NodeRecorders {
     fn new() -> Self {
-        Self((1..=3).map(NodeId).map(|id| (id, Recorder::of_node(Vec::new(), &basic_header(), id, 0))).collect())
+        let new_recorder = |id| Recorder::of_node(Vec::new(), &basic_header(), id, 0);
+        Self { by_node: (1..=3).map(NodeId).map(|id| (id, new_recorder(id))).collect() }
     }
 
     fn recorder(&mut self, id: NodeId) -> &mut Recorder<Vec<u8>> {
-        self.0.get_mut(&id).expect("there are three nodes")
+        self.by_node.get_mut(&id).expect("there are three nodes")
     }
 
     /// Ends a node's recording and returns the file's contents.
     fn finish(&mut self, id: NodeId) -> Vec<u8> {
-        self.0.remove(&id).expect("there are three nodes").finish().unwrap()
+        self.by_node.remove(&id).expect("there are three nodes").finish().unwrap()
     }
 
     /// Records that a killed node has restarted and found `records` records on its disk.
     fn restart(&mut self, id: NodeId, records: usize) {
         let file = self.finish(id);
-        self.0.insert(id, Recorder::of_node(file, &basic_header(), id, records));
+        self.by_node.insert(id, Recorder::of_node(file, &basic_header(), id, records));
     }
 
     /// Parses the recordings, and sets two nodes' clocks back by several seconds.
     fn into_runs(self) -> Vec<Run> {
         let read = |recorder: Recorder<Vec<u8>>| Run::read(recorder.finish().unwrap().as_slice()).unwrap();
-        let mut runs: Vec<Run> = self.0.into_values().map(read).collect();
+        let mut runs: Vec<Run> = self.by_node.into_values().map(read).collect();
 
         for (run, skew_nanos) in runs.iter_mut().zip([0, 9_000_000_000, 3_000_000_000]) {
             for input in &mut run.inputs {
@@ -97,12 +100,17 @@ fn the_error_names_a_message_that_was_never_sent() {
     assert!(error.contains("each comes from a different node"), "{error}");
 }
 
+/// When n1 is killed, after it has opened a ballot, synced its disk and promised that ballot.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Kill {
+    /// Before it syncs the promise.
+    BeforeSync,
+    /// After it has synced the promise, while a checkpoint replaces its two records with one.
+    DuringCheckpoint,
+}
+
 /// Records and replays a run in which n1 is killed and finds `records_found` records when it restarts.
-///
-/// n1 opens a ballot and syncs its disk, then promises that ballot but is killed before the next sync. If
-/// `during_checkpoint` is true, it syncs the promise too, and is killed while a checkpoint replaces its two records
-/// with one.
-fn replay_kill_and_restart(during_checkpoint: bool, records_found: usize) -> Result<World<Replica<String>>, String> {
+fn replay_kill_and_restart(kill: Kill, records_found: usize) -> Result<World<Replica<String>>, String> {
     let mut world = basic_world();
     let mut recorders = NodeRecorders::new();
 
@@ -110,7 +118,7 @@ fn replay_kill_and_restart(during_checkpoint: bool, records_found: usize) -> Res
     for choice in [propose, Choice::Sync(N1), Choice::Deliver(0)] {
         world.apply(&choice, &mut recorders);
     }
-    if during_checkpoint {
+    if kill == Kill::DuringCheckpoint {
         world.apply(&Choice::Sync(N1), &mut recorders);
         recorders.recorder(N1).checkpointing(N1, 1);
     }
@@ -124,14 +132,15 @@ fn replay_kill_and_restart(during_checkpoint: bool, records_found: usize) -> Res
 #[test]
 fn replay_keeps_the_records_that_survive_a_kill() {
     let has_promised = |records_found| {
-        replay_kill_and_restart(false, records_found).unwrap().process(N1).acceptor().promised().is_some()
+        let world = replay_kill_and_restart(Kill::BeforeSync, records_found).unwrap();
+        world.process(N1).acceptor().promised().is_some()
     };
     assert!(!has_promised(1), "only the round was stable");
     assert!(has_promised(2), "the promise was on the disk before its sync");
 
-    let error = replay_kill_and_restart(false, 0).unwrap_err();
+    let error = replay_kill_and_restart(Kill::BeforeSync, 0).unwrap_err();
     assert!(error.contains("amnesia: n1 lost synced records in a restart (1 synced, 0 found)"), "{error}");
-    let error = replay_kill_and_restart(false, 3).unwrap_err();
+    let error = replay_kill_and_restart(Kill::BeforeSync, 3).unwrap_err();
     assert!(
         error.contains("n1 found more records after a restart than it had written (2 written, 3 found)"),
         "{error}"
@@ -156,13 +165,18 @@ fn a_sync_covers_only_the_inputs_from_before_it_started() {
         replay(&recorders.into_runs(), basic_world(), &mut ()).is_ok()
     };
 
-    assert_eq!([0, 1, 2, 3].map(|found| replay_succeeds(true, found)), [false, true, true, false]);
-    assert_eq!([0, 1, 2, 3].map(|found| replay_succeeds(false, found)), [true, true, true, false]);
+    // Each ballot adds one record, and a finished sync guarantees only the first.
+    let record_counts = [0, 1, 2, 3];
+    let after_finished_sync = record_counts.map(|found| replay_succeeds(true, found));
+    let after_unfinished_sync = record_counts.map(|found| replay_succeeds(false, found));
+    assert_eq!(after_finished_sync, [false, true, true, false]);
+    assert_eq!(after_unfinished_sync, [true, true, true, false]);
 }
 
 #[test]
 fn a_node_killed_during_a_checkpoint_may_find_either_log() {
-    assert_eq!([2, 1, 0].map(|found| replay_kill_and_restart(true, found).is_ok()), [true, true, false]);
+    let replay_succeeds = |records_found| replay_kill_and_restart(Kill::DuringCheckpoint, records_found).is_ok();
+    assert_eq!([2, 1, 0].map(replay_succeeds), [true, true, false]);
 }
 
 /// The replay doesn't see a node's first start, so it accepts any output recorded for that start. It does check the
@@ -188,17 +202,19 @@ fn outputs_are_checked_after_a_restart_but_not_after_the_first_start() {
 fn an_incomplete_line_is_accepted_only_at_the_end_or_before_a_restart() {
     let recording = record_two_proposals().finish(N1);
     let input_count = Run::read(recording.as_slice()).unwrap().inputs.len();
-    let torn_run = Run::read(&recording[..recording.len() - 7]).unwrap();
+    let torn_recording = &recording[..recording.len() - 7];
+    let torn_run = Run::read(torn_recording).unwrap();
     assert_eq!(torn_run.inputs.len(), input_count - 1);
 
-    let mut restarted = recording[..recording.len() - 7].to_vec();
+    let mut restarted = torn_recording.to_vec();
     restarted.push(b'\n');
     let restarted = Recorder::of_node(restarted, &basic_header(), N1, 5).finish().unwrap();
     let restarted_run = Run::read(restarted.as_slice()).unwrap();
     assert_eq!(restarted_run.inputs.len(), input_count, "all but the torn line, and a start");
 
     let text = String::from_utf8(recording).unwrap();
-    let torn_in_middle: Vec<&str> =
-        text.lines().enumerate().map(|(index, line)| if index == 4 { &line[..9] } else { line }).collect();
-    assert!(Run::read(torn_in_middle.join("\n").as_bytes()).unwrap_err().to_string().starts_with("line 5: "));
+    let mut lines: Vec<&str> = text.lines().collect();
+    lines[4] = &lines[4][..9];
+    let error = Run::read(lines.join("\n").as_bytes()).unwrap_err();
+    assert!(error.to_string().starts_with("line 5: "));
 }

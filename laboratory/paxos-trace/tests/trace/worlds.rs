@@ -1,4 +1,5 @@
-//! Tests replaying the recordings of simulated clusters, which must reproduce exactly the recorded choices.
+//! Tests replaying the recordings of simulated clusters (*worlds*). A replay must reproduce exactly the recorded
+//! *choices*: which message is delivered, which timer fires, which node crashes, and so on.
 
 use paxos_basic::Replica;
 use paxos_messages::{multi, single};
@@ -14,14 +15,14 @@ use crate::{basic_header, basic_world};
 fn record_and_replay<P: Scriptable<Message: Serialize + DeserializeOwned>>(
     header: &Header,
     new_world: impl Fn() -> World<P>,
-    mut random: Random,
+    mut scheduler: Random,
     bounds: &Bounds<P::Request>,
     max_steps: usize,
 ) -> (Vec<u8>, Vec<ChoiceOf<P>>) {
     let mut world = new_world();
     let mut choices = Vec::new();
     let mut recorder = Recorder::of_world(Vec::new(), header);
-    random.run(&mut world, bounds, &[], max_steps, &mut choices, &mut recorder);
+    scheduler.run(&mut world, bounds, &[], max_steps, &mut choices, &mut recorder);
     let recording = recorder.finish().unwrap();
 
     let run = Run::read(recording.as_slice()).unwrap();
@@ -57,6 +58,7 @@ fn basic_bounds() -> Bounds<single::Request<String>> {
 #[test]
 fn replaying_basic_paxos_reproduces_its_choices() {
     for seed in 0..200 {
+        // Vary the disk and loopback modes, so that the seeds cover all four combinations.
         let disk = if seed % 3 == 1 { Disk::AtOnce } else { Disk::Manual };
         let loopback = if seed % 5 == 1 { Loopback::AtOnce } else { Loopback::InFlight };
         let header = Header { disk, loopback, ..basic_header() };
@@ -73,7 +75,7 @@ fn replaying_a_log_with_lost_disks_reproduces_its_choices() {
     let new_world =
         || World::new(header.setting(), |id| paxos_multi::Replica::<String>::new(id, header.quorums, options));
 
-    let commands = (0..40).map(|n: u8| (NodeId(n % 3 + 1), multi::Request::Propose(format!("c{n}"))));
+    let commands = (0..40).map(|number: u8| (NodeId(number % 3 + 1), multi::Request::Propose(format!("c{number}"))));
     let base_bounds = Bounds { ahead: 8, may_crash: NodeSet::first(3), ..Bounds::requests(commands.collect()) };
     let bounds = Bounds { fires: 10_000, duplicates: 50, drops: 50, crashes: 10, losses: 1, cuts: 50, ..base_bounds };
 
@@ -102,14 +104,13 @@ fn a_modified_recording_is_rejected() {
     };
 
     // Replace the first `duplicated` event with one for a different message.
-    let lines: Vec<&str> = text.lines().collect();
-    let first_duplicate =
-        lines.iter().position(|line| line.contains("\"ev\":\"duplicated\"")).expect("a message is duplicated");
-    let is_other_duplicate =
-        |line: &&&str| line.contains("\"ev\":\"duplicated\"") && !line.contains(&lines[first_duplicate][20..]);
-    let other_duplicate = lines.iter().find(is_other_duplicate).expect("another message is duplicated");
-    let with_wrong_duplicate =
-        [&lines[..first_duplicate], &[other_duplicate], &lines[first_duplicate + 1..]].concat().join("\n");
+    let mut lines: Vec<&str> = text.lines().collect();
+    let is_duplicate = |line: &str| line.contains("\"ev\":\"duplicated\"");
+    let first_index = lines.iter().position(|line| is_duplicate(line)).expect("a message is duplicated");
+    let first_details = &lines[first_index][20..];
+    let other_index = lines.iter().position(|line| is_duplicate(line) && !line.contains(first_details));
+    lines[first_index] = lines[other_index.expect("another message is duplicated")];
+    let with_wrong_duplicate = lines.join("\n");
 
     for (modified, expected) in [
         (with_wrong_duplicate, "was duplicated, but another message is received"),
