@@ -53,26 +53,26 @@ impl Archive {
         directory.join("results").is_dir().then(|| Self { directory: directory.to_owned() })
     }
 
-    /// Fills `results` with the runs and trial findings that earlier commands saved for exactly the same points. A
-    /// complete set of runs on real nodes isn't reused, because a user who repeats that command wants a fresh
-    /// measurement.
+    /// Fills `results` with what earlier commands saved for exactly the same points: their runs, and the findings of
+    /// their *trials* (extra runs with one setting changed). A complete set of runs on real nodes isn't reused, because
+    /// a user who repeats that command wants a fresh measurement.
     pub fn resume(&self, scenario: &Scenario, results: &mut Results, seeds: &Range<u64>) {
-        let is_compatible = |stored: &Results| stored.program == results.program && stored.backend == results.backend;
-        let Some(stored) = self.read(scenario).ok().flatten().filter(is_compatible) else { return };
+        let is_compatible = |saved: &Results| saved.program == results.program && saved.backend == results.backend;
+        let Some(saved_results) = self.read(scenario).ok().flatten().filter(is_compatible) else { return };
 
-        let saved_point =
-            |point: &Measured| stored.points.iter().find(|other| other.cell.is_equivalent_to(&point.cell));
+        let find_saved =
+            |point: &Measured| saved_results.points.iter().find(|other| other.cell.is_equivalent_to(&point.cell));
         let is_complete = |point: &Measured| {
             point.missing.is_some() || seeds.clone().all(|seed| point.runs.iter().any(|run| run.seed == seed))
         };
-        if results.backend.is_real() && results.points.iter().filter_map(saved_point).all(is_complete) {
+        if results.backend.is_real() && results.points.iter().filter_map(find_saved).all(is_complete) {
             return;
         }
 
         // Which trials run depends on the settings that the user specified, even if the points are the same.
-        let has_same_trials = stored.overrides() == results.overrides();
+        let has_same_trials = saved_results.overrides() == results.overrides();
         for point in &mut results.points {
-            let saved = saved_point(point);
+            let saved = find_saved(point);
             point.runs = saved.map(|saved| saved.runs.clone()).unwrap_or_default();
             if let Some(saved) = saved.filter(|_| has_same_trials) {
                 point.gains.clone_from(&saved.gains);
@@ -104,6 +104,7 @@ impl Archive {
             }
         }
 
+        // Write to a temporary file and rename it, so that an interruption can't leave a partial file.
         let temporary_path = path.with_extension("new");
         let mut writer = io::BufWriter::new(File::create(&temporary_path)?);
         serde_json::to_writer(&mut writer, &results)?;
@@ -132,7 +133,8 @@ impl Archive {
         let mut experiments = Vec::new();
         for scenario in scenarios() {
             match self.read(scenario) {
-                Ok(stored) => experiments.extend(stored.map(|stored| Experiment::new(scenario, stored))),
+                Ok(Some(results)) => experiments.push(Experiment::new(scenario, results)),
+                Ok(None) => {}
                 Err(error) => on_unreadable(&self.results_path(scenario), error),
             }
         }
@@ -158,13 +160,12 @@ impl Results {
     /// point's runs with the same seed must have the same latencies.
     fn is_compatible_with(&self, earlier: &Self) -> bool {
         let runs_agree = |run: &Run, saved_run: &Run| saved_run.seed != run.seed || saved_run.latency == run.latency;
-        let is_consistent =
-            |point: &Measured| match earlier.points.iter().find(|other| other.cell.is_equivalent_to(&point.cell)) {
-                Some(saved) => {
-                    point.runs.iter().all(|run| saved.runs.iter().all(|saved_run| runs_agree(run, saved_run)))
-                }
-                None => !earlier.has_protocol_of(point),
+        let is_consistent = |point: &Measured| {
+            let Some(saved) = earlier.points.iter().find(|other| other.cell.is_equivalent_to(&point.cell)) else {
+                return !earlier.has_protocol_of(point);
             };
+            point.runs.iter().all(|run| saved.runs.iter().all(|saved_run| runs_agree(run, saved_run)))
+        };
 
         self.program == earlier.program
             && self.backend == earlier.backend
@@ -178,7 +179,7 @@ impl Results {
 
     /// Merges in the earlier runs that used other seeds, and the earlier points of other protocols.
     fn merge(&mut self, earlier: Self) {
-        let runs_before = self.runs().count();
+        let initial_run_count = self.runs().count();
         let (same_protocols, other_protocols): (Vec<_>, Vec<_>) =
             earlier.points.into_iter().partition(|point| self.has_protocol_of(point));
 
@@ -195,25 +196,24 @@ impl Results {
         let max_runs = self.points.iter().map(|point| point.runs.len() as u64).max();
         self.seeds = self.seeds.max(max_runs.unwrap_or(0));
         self.whole |= earlier.whole;
-        if self.runs().count() > runs_before {
+        if self.runs().count() > initial_run_count {
             self.options = self.options_to_reproduce();
         }
     }
 
     /// Returns the command-line options that reproduce all these runs.
     fn options_to_reproduce(&self) -> String {
-        let names: Vec<_> = self.distinct_by(|cell| cell.contender.name).map(|cell| cell.contender.name).collect();
+        let protocol_names: Vec<_> =
+            self.distinct_by(|cell| cell.contender.name).map(|cell| cell.contender.name).collect();
         let seeds = || self.runs().map(|run| run.seed);
         let min_seed = seeds().min().unwrap_or(0);
         let max_seed = seeds().max().unwrap_or(0);
 
-        let protocols_option = if self.whole { String::new() } else { format!(" --protocols {}", names.join(",")) };
+        let protocols_option =
+            if self.whole { String::new() } else { format!(" --protocols {}", protocol_names.join(",")) };
         let seed_option = if min_seed == 0 { String::new() } else { format!(" --seed {min_seed}") };
-        format!(
-            "{}{protocols_option} --runs {}{seed_option}",
-            without_selectors(&self.options),
-            max_seed + 1 - min_seed
-        )
+        let run_count = max_seed + 1 - min_seed;
+        format!("{}{protocols_option} --runs {run_count}{seed_option}", without_selectors(&self.options))
     }
 }
 

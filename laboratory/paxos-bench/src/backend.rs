@@ -8,7 +8,7 @@ use paxos_quorums::Quorums;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Cell, Contender, MILLISECOND, Outcome, Processes, Reads, Run, SECOND, Setting, Storage, buggy::BuggyNode,
+    Cell, Contender, MILLISECOND, Outcome, Processes, Reads, Run, SECOND, Setting, Storage, Time, buggy::BuggyNode,
     contender::Kind, own::OwnLogStore, real, sim::simulate, window::ExplicitSettings,
 };
 
@@ -36,8 +36,8 @@ impl Backend {
             return setting;
         }
 
-        let warm_up = setting.warm_up.max(300 * MILLISECOND);
-        let length = setting.length.max(SECOND);
+        let warm_up = setting.warm_up.max(MIN_REAL_WARM_UP);
+        let length = setting.length.max(MIN_REAL_LENGTH);
         let explicit = ExplicitSettings { warm_up: true, length: true, ..ExplicitSettings::default() };
         Setting { warm_up, length, ..setting.clone() }.with_scaled_window(&setting, explicit)
     }
@@ -50,7 +50,7 @@ impl Backend {
     pub fn can(&self, cell @ Cell { contender, setting, .. }: &Cell) -> Result<(), String> {
         contender.initial_quorums(setting)?;
 
-        // A row's name must not mention a value that this backend would override.
+        // Reject a table row whose name mentions a value that this backend would override.
         let adapted = self.adapt(setting.clone());
         let overrides = [
             ("network=", self.is_real(), real::NO_DELAY_ERROR),
@@ -123,7 +123,9 @@ impl Contender {
     ///
     /// If no quorums exist for this number of nodes.
     pub fn simulated(&self, setting: &Setting, seed: u64) -> Outcome {
-        self.run_in_process(setting, seed, false, &AtomicBool::new(false)).unwrap_or_else(|error| panic!("{error}"))
+        let use_threads = false;
+        let outcome = self.run_in_process(setting, seed, use_threads, &AtomicBool::new(false));
+        outcome.unwrap_or_else(|error| panic!("{error}"))
     }
 
     /// Runs this protocol once, with its nodes as threads in this process.
@@ -133,9 +135,11 @@ impl Contender {
     /// If the thread backend doesn't support this setting, if no quorums exist for this number of nodes, or if the
     /// `threads` feature is disabled.
     pub fn on_threads(&self, setting: &Setting, seed: u64) -> Result<Outcome, String> {
-        self.run_in_process(setting, seed, true, &AtomicBool::new(false))
+        let use_threads = true;
+        self.run_in_process(setting, seed, use_threads, &AtomicBool::new(false))
     }
 
+    /// Builds this protocol's nodes and runs them once, on threads or in the simulator.
     fn run_in_process(
         &self,
         setting: &Setting,
@@ -144,9 +148,11 @@ impl Contender {
         stop: &AtomicBool,
     ) -> Result<Outcome, String> {
         let quorums = self.initial_quorums(setting)?;
+
         let mut setting = setting.clone();
+        // Every run ends with reads, even if its workload has none. If the log can't confirm reads, log them.
         if matches!(self.kind, Kind::Own { confirms_reads: false, .. }) && setting.workload.reads == 0.0 {
-            setting.workload.read = Reads::Logged; // for the final reads, which every run performs
+            setting.workload.read = Reads::Logged;
         }
 
         let setting = &setting;
@@ -179,7 +185,7 @@ impl Contender {
     }
 }
 
-/// Starts a run in this process. The catalogue calls it with a constructor for the protocol's nodes.
+/// Starts a run in this process. `paxos-catalogue` calls it with a constructor for the protocol's nodes.
 struct Launcher<'a> {
     contender: &'a Contender,
     setting: &'a Setting,
@@ -210,5 +216,8 @@ impl Visitor<String> for Launcher<'_> {
         }
     }
 }
+
+const MIN_REAL_WARM_UP: Time = 300 * MILLISECOND;
+const MIN_REAL_LENGTH: Time = SECOND;
 
 const NO_THREADS_ERROR: &str = "this build can't run nodes as threads. Build it with the `threads` feature";

@@ -60,32 +60,37 @@ impl Change {
 /// The counterpart is the point with the same settings or, failing that, the same name. If neither exists but the
 /// earlier report has only one point for this protocol, that point is used. The result is empty if there is nothing to
 /// compare.
-pub fn changes(earlier: &Experiment, now: &Measured) -> Vec<Difference> {
-    let is_candidate = |other: &&Measured| other.holds() && other.cell.contender.name == now.cell.contender.name;
+pub fn changes(earlier: &Experiment, current: &Measured) -> Vec<Difference> {
+    let is_candidate = |other: &&Measured| other.holds() && other.cell.contender.name == current.cell.contender.name;
     let candidates: Vec<&Measured> = earlier.results.points.iter().filter(is_candidate).collect();
-    let has_same_name = |other: &Measured| other.cell.key() == now.cell.key() && other.cell.label == now.cell.label;
+
+    let has_same_name =
+        |other: &Measured| other.cell.key() == current.cell.key() && other.cell.label == current.cell.label;
     let counterpart = candidates
         .iter()
-        .find(|other| other.cell.setting == now.cell.setting)
+        .find(|other| other.cell.setting == current.cell.setting)
         .or_else(|| candidates.iter().find(|other| has_same_name(other)))
         .or_else(|| candidates.first().filter(|_| candidates.len() == 1));
-    let Some(baseline) = counterpart.filter(|_| now.holds()) else { return Vec::new() };
+
+    let Some(baseline) = counterpart.filter(|_| current.holds()) else { return Vec::new() };
 
     // If the user chose a different load, a change in throughput says nothing about the program.
-    let has_same_load = baseline.cell.setting.workload.arrivals == now.cell.setting.workload.arrivals;
-    let names = ["answered", "p50", "p99"].into_iter().filter(|name| has_same_load || *name != "answered");
-    names.map(|name| difference(name, baseline, now)).collect()
+    let has_same_load = baseline.cell.setting.workload.arrivals == current.cell.setting.workload.arrivals;
+    let statistic_names = ["answered", "p50", "p99"].into_iter().filter(|name| has_same_load || *name != "answered");
+    statistic_names.map(|name| difference(name, baseline, current)).collect()
 }
 
 /// Compares the statistic called `name` between two points.
-fn difference(name: &'static str, earlier: &Measured, now: &Measured) -> Difference {
+fn difference(name: &'static str, baseline: &Measured, current: &Measured) -> Difference {
     let statistic = &*statistic(name);
     let higher_is_better = name == "answered";
-    let [before, after] = [earlier, now].map(|point| point.number(statistic));
-    let percent = 100.0 * (after / before - 1.0);
+    let [baseline_value, current_value] = [baseline, current].map(|point| point.number(statistic));
+    let percent = 100.0 * (current_value / baseline_value - 1.0);
 
-    let per_run = |point: &Measured| point.runs.iter().map(|run| statistic(&[run])).collect::<Vec<_>>();
-    let margin = margin_of_error(&per_run(earlier), &per_run(now)).map(|margin| 100.0 * margin / before);
+    // Express the margin of error as a percentage too.
+    let values_per_run = |point: &Measured| point.runs.iter().map(|run| statistic(&[run])).collect::<Vec<_>>();
+    let margin = margin_of_error(&values_per_run(baseline), &values_per_run(current))
+        .map(|margin| 100.0 * margin / baseline_value);
     let (low, high) = margin.map_or((f64::NEG_INFINITY, f64::INFINITY), |margin| (percent - margin, percent + margin));
 
     let contains_zero = low <= 0.0 && high >= 0.0;
@@ -96,7 +101,7 @@ fn difference(name: &'static str, earlier: &Measured, now: &Measured) -> Differe
         Some(_) if (percent > 0.0) == higher_is_better => Change::Better,
         Some(_) => Change::Worse,
     };
-    Difference { name, before, now: after, percent, low, high, change }
+    Difference { name, before: baseline_value, now: current_value, percent, low, high, change }
 }
 
 /// Returns the half-width of the 95% confidence interval for the difference between two samples' means (Welch, 1947),

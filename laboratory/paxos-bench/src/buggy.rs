@@ -53,6 +53,7 @@ impl Process for BuggyNode {
     type Output = <CorrectNode as Process>::Output;
 
     fn step(&mut self, event: EventOf<Self>, out: &mut EffectsOf<Self>) {
+        // A leader's election timer triggers its quorum check.
         let is_quorum_check = event == Event::Timeout(Timer::Election) && self.node.replica().leads().is_some();
         if is_quorum_check && self.bug == Bug::NeverStepsDown {
             return;
@@ -80,7 +81,9 @@ impl Process for BuggyNode {
     fn step_all(&mut self, events: impl IntoIterator<Item = EventOf<Self>>, out: &mut EffectsOf<Self>) {
         let mut events = events.into_iter().peekable();
         while events.peek().is_some() {
-            self.node.step_all(std::iter::from_fn(|| events.next_if(|event| matches!(event, Event::Request(_)))), out);
+            let requests = std::iter::from_fn(|| events.next_if(|event| matches!(event, Event::Request(_))));
+            self.node.step_all(requests, out);
+
             if let Some(event) = events.next() {
                 self.step(event, out);
             }

@@ -1,4 +1,5 @@
-//! Defines [`Cell`], one point on a benchmark curve: a protocol together with all its settings.
+//! Defines [`Cell`], one point on a benchmark curve: a protocol together with all its settings. Also extracts a point's
+//! numeric position from its label.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 
@@ -67,10 +68,12 @@ impl Cell {
     }
 }
 
+/// Serialises a protocol as its name.
 fn write_name<S: Serializer>(contender: &Contender, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.serialize_str(contender.name)
 }
 
+/// Deserialises a protocol by looking up its name.
 fn read_name<'de, D: Deserializer<'de>>(deserializer: D) -> Result<&'static Contender, D::Error> {
     let name = String::deserialize(deserializer)?;
     contender(&name).ok_or_else(|| D::Error::custom(format!("unknown protocol {name:?}")))

@@ -1,7 +1,7 @@
 //! Applies changes such as `workload.payload=4000` or `length=2s` to a [`Setting`], and validates the result.
 
 use paxos_kv::MAX_SESSIONS;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use crate::{
     Arrivals, Fault, MICROSECOND, MILLISECOND, SECOND, SHORT_NAMES, Setting, Time, Timing, Unit,
@@ -42,26 +42,19 @@ impl Setting {
         let (key, value) =
             change.split_once('=').ok_or_else(|| format!("invalid setting {change:?}: expected KEY=VALUE"))?;
         let with_context = |reason: String| format!("{change}: {reason}");
+
         if let Some(changed) = self.with_short_name(key.trim(), value.trim()).map_err(with_context)? {
             return Ok(changed);
         }
 
+        // The key is a path. Convert the setting to JSON, replace the field at that path, and convert it back.
         let mut root = serde_json::to_value(self).map_err(|error| error.to_string())?;
         root["links"] = json!(self.links); // an empty list isn't serialised
         let mut field = &mut root;
         for segment in key.trim().split('.') {
             let fields =
                 field.as_object_mut().ok_or_else(|| format!("invalid key {key:?}: unknown setting {segment:?}"))?;
-            let field_names = fields.keys().cloned().collect::<Vec<_>>().join(", ");
-            let short_names: Vec<_> = SHORT_NAMES.iter().map(|(name, ..)| *name).collect();
-            let valid_keys = if key == segment {
-                format!(
-                    "one of {} or an advanced setting ({field_names}). See `bench list SCENARIO`",
-                    short_names.join(", ")
-                )
-            } else {
-                field_names
-            };
+            let valid_keys = describe_valid_keys(fields, key == segment);
             field =
                 fields.get_mut(segment).ok_or_else(|| format!("unknown setting {segment:?}: expected {valid_keys}"))?;
         }
@@ -120,10 +113,13 @@ impl Setting {
             return Some(format!("{key}={percent} means {percent}%. For half of all operations, write {key}=50"));
         }
 
+        if !matches!(unit_of(key), Unit::Time | Unit::Range) {
+            return None;
+        }
         let has_no_unit = |value: &&str| {
             value.split("..").all(|bound| bound.trim_matches(['[', ']']).parse::<u64>().is_ok_and(|time| time > 0))
         };
-        let bare_value = values.find(has_no_unit).filter(|_| matches!(unit_of(key), Unit::Time | Unit::Range))?;
+        let bare_value = values.find(has_no_unit)?;
 
         let bare_value = bare_value.trim_matches(['[', ']']);
         let in_seconds = bare_value.split("..").map(|bound| format!("{bound}s")).collect::<Vec<_>>().join("..");
@@ -136,10 +132,12 @@ impl Setting {
         match fault {
             Fault::Crash(node) | Fault::PowerOff(node) | Fault::Replace(node) => is_node(node),
             Fault::Add(node) | Fault::Remove(node) | Fault::RestartOne(node) => is_node(node),
-            Fault::Cut(one, other) | Fault::Swap(one, other) => is_node(one) && is_node(other) && one != other,
+            Fault::Cut(first, second) | Fault::Swap(first, second) => {
+                is_node(first) && is_node(second) && first != second
+            }
             Fault::Slow(node, factor) | Fault::SlowDisk(node, factor) => is_node(node) && *factor > 0,
             Fault::SlowLink(node, rate) => is_node(node) && *rate > 0,
-            Fault::Link(flaw) => flaw.link.is_none_or(|(one, other)| is_node(&one) && is_node(&other)),
+            Fault::Link(flaw) => flaw.link.is_none_or(|(first, second)| is_node(&first) && is_node(&second)),
             Fault::CrashLeader | Fault::PowerOffLeader | Fault::Restart | Fault::Heal => true,
         }
     }
@@ -148,8 +146,11 @@ impl Setting {
     fn check_upper_limits(&self) -> Result<(), &'static str> {
         let Self { network, costs, timing, .. } = self;
         let step_costs = [costs.step, costs.send, costs.kilobyte, costs.wire, costs.written, costs.flush, costs.client];
-        let mut delays = network.one_way.iter().flatten().chain([&network.jitter, &costs.sync.1]);
-        let timeouts = [timing.heartbeat, timing.election.1, timing.retry.1, timing.patience];
+        let (_, max_sync) = costs.sync;
+        let mut delays = network.one_way.iter().flatten().chain([&network.jitter, &max_sync]);
+        let Timing { heartbeat, election: (_, max_election), retry: (_, max_retry), patience: client_timeout } =
+            *timing;
+        let timeouts = [heartbeat, max_election, max_retry, client_timeout];
 
         let checks = [
             (step_costs.iter().all(|cost| *cost <= 100 * SECOND), "expected a cost of at most 100s"),
@@ -157,7 +158,7 @@ impl Setting {
             (timeouts.iter().all(|time| *time <= 1_000_000 * SECOND), "expected timeouts of at most 1000000s"),
             (self.cores.is_none_or(|cores| cores <= 4_096), "expected at most 4096 cores"),
         ];
-        checks.into_iter().find(|(holds, _)| !holds).map_or(Ok(()), |(_, message)| Err(message))
+        checks.into_iter().find(|(passed, _)| !passed).map_or(Ok(()), |(_, message)| Err(message))
     }
 
     /// Returns the setting if it is valid, and otherwise the first reason why it can't be run.
@@ -166,7 +167,7 @@ impl Setting {
 
         let Self { nodes, clients, network, workload, costs, .. } = &self;
         let region_count = network.regions.len();
-        let Timing { heartbeat, election, retry, patience } = self.timing;
+        let Timing { heartbeat, election, retry, patience: client_timeout } = self.timing;
         let is_node = |node: u8| (1..=nodes.len()).contains(&node.into());
         let is_percentage = |percent: f64| (0.0..=100.0).contains(&percent);
 
@@ -180,10 +181,12 @@ impl Setting {
         };
         let are_batch_limits_valid = (1..=1_024).contains(&self.pipeline) && self.batch > 0;
         let are_faults_valid = self.faults.iter().all(|(_, fault)| self.is_valid_fault(fault));
+
+        let [min_sync, min_election, min_retry] = [costs.sync, election, retry].map(|(min, _)| min);
         let are_timeouts_long_enough =
-            [heartbeat, election.0, retry.0, patience].iter().all(|timeout| *timeout >= MIN_TIMEOUT);
+            [heartbeat, min_election, min_retry, client_timeout].iter().all(|timeout| *timeout >= MIN_TIMEOUT);
         let time_advances =
-            workload.arrivals != Arrivals::Closed || network.longest().max(costs.step).max(costs.sync.0) > 0;
+            workload.arrivals != Arrivals::Closed || network.longest().max(costs.step).max(min_sync) > 0;
         let are_ranges_ordered = [costs.sync, election, retry].iter().all(|(min, max)| min <= max);
 
         let checks = [
@@ -222,11 +225,22 @@ impl Setting {
             (are_ranges_ordered, "expected a range from a smaller to a larger value"),
         ];
 
-        match checks.into_iter().find(|(holds, _)| !holds) {
+        match checks.into_iter().find(|(passed, _)| !passed) {
             Some((_, message)) => Err(message.into()),
             None => Ok(self),
         }
     }
+}
+
+/// Lists the keys of `fields` for an error message. For a key without dots, it also lists the short names.
+fn describe_valid_keys(fields: &Map<String, Value>, is_top_level: bool) -> String {
+    let field_names = fields.keys().cloned().collect::<Vec<_>>().join(", ");
+    if !is_top_level {
+        return field_names;
+    }
+
+    let short_names: Vec<_> = SHORT_NAMES.iter().map(|(name, ..)| *name).collect();
+    format!("one of {} or an advanced setting ({field_names}). See `bench list SCENARIO`", short_names.join(", "))
 }
 
 /// Returns the key of a change, such as `batch` for `batch=16`.
@@ -249,7 +263,7 @@ fn reword_error(error: &serde_json::Error) -> String {
         ("expected u8", "expected a whole number"),
         ("expected f64", "expected a number"),
     ];
-    replacements.iter().fold(error.to_string(), |text, (from, to)| text.replace(from, to))
+    replacements.iter().fold(error.to_string(), |text, (parser_text, user_text)| text.replace(parser_text, user_text))
 }
 
 /// Converts a setting's value to JSON. The setting's unit determines what a suffix means, so that `batch=16ms` isn't
@@ -303,7 +317,7 @@ fn convert_times(value: Value) -> Value {
     }
 }
 
-/// If a timer fired immediately, virtual time would never advance and the run would never end.
+/// The shortest timeout. If a timer fired immediately, virtual time would never advance and the run would never end.
 const MIN_TIMEOUT: Time = 100 * MICROSECOND;
 
 #[cfg(test)]

@@ -2,7 +2,8 @@
 //! served, and whether clients run in a closed loop or at a fixed rate.
 //!
 //! Any of these can decide which row of a table wins. [`Results::try_without_limits`] therefore makes a short *trial*
-//! run with each alternative, and this module compares the trials with the table.
+//! run with each alternative, and this module compares the trials with the table. A difference that matters becomes a
+//! *remark*, a warning below the table. The statistic called `answered` is the throughput.
 
 use paxos_kv::MAX_SESSIONS;
 
@@ -28,11 +29,13 @@ impl Results {
     pub(crate) fn choice_trials(&self, point: &Measured) -> Vec<Cell> {
         let cell @ Cell { contender, setting, .. } = &point.cell;
         let user_keys = self.overridden_keys();
+
         // A choice was left at its default if the user didn't set it and the scenario doesn't vary it.
         let is_default = |keys: [&str; 2], has_same_value: &dyn Fn(&Setting) -> bool| {
             !user_keys.iter().any(|key| keys.contains(key))
                 && self.points.iter().all(|other| has_same_value(&other.cell.setting))
         };
+
         let mut trials = Vec::new();
 
         if contender.protocol.has_leader() && is_default(["leader"; 2], &|other| other.leader == setting.leader) {
@@ -51,8 +54,9 @@ impl Results {
             );
         }
 
-        // A lone client can't fall into lockstep, and the extra clients that a rate needs would end up in regions that
-        // had none.
+        // Closed-loop clients can fall into lockstep, so try random arrivals. Skip this with only one client per
+        // region: a lone client can't fall into lockstep, and the extra clients that a rate needs would end up in
+        // regions that had none.
         let can_fall_into_lockstep =
             !setting.is_open_loop() && !setting.is_counted() && setting.workload.clients > setting.clients.len();
         if can_fall_into_lockstep && is_default(["rate", "workload.arrivals"], &|other| !other.is_open_loop()) {
@@ -67,27 +71,27 @@ impl Results {
         let user_keys = self.overridden_keys();
         // As with `--set leader=`, the scenario's faults move with the leader. The user's faults come first in the list
         // and stay unchanged.
-        let slowdowns = user_keys.iter().filter(|key| key.starts_with("slow-")).count();
-        let user_faults =
-            if self.has_user_faults() { setting.faults.len() } else { slowdowns.min(setting.faults.len()) };
+        let slowdown_count = user_keys.iter().filter(|key| key.starts_with("slow-")).count();
+        let user_fault_count =
+            if self.has_user_faults() { setting.faults.len() } else { slowdown_count.min(setting.faults.len()) };
 
-        let leaders = setting.ranked_leaders(contender, &setting.faults[..user_faults]);
+        let leaders = setting.ranked_leaders(contender, &setting.faults[..user_fault_count]);
         let (current_rank, _) = leaders.iter().find(|(_, node)| *node == setting.leader)?;
-        let (_, leader) = *leaders.iter().find(|(rank, _)| rank != current_rank)?;
+        let (_, new_leader) = *leaders.iter().find(|(rank, _)| rank != current_rank)?;
 
-        let mut trial = with_changes(cell, &format!("leader={leader}"))?;
-        for (_, fault) in &mut trial.setting.faults[user_faults..] {
-            fault.swap_nodes(setting.leader, leader);
+        let mut trial = with_changes(cell, &format!("leader={new_leader}"))?;
+        for (_, fault) in &mut trial.setting.faults[user_fault_count..] {
+            fault.swap_nodes(setting.leader, new_leader);
         }
         if !user_keys.iter().any(|key| ["loss", "delay", "links"].contains(key)) {
             for flaw in &mut trial.setting.links {
-                flaw.swap_nodes(setting.leader, leader);
+                flaw.swap_nodes(setting.leader, new_leader);
             }
         }
 
         if setting.network.regions.len() > 1 {
-            trial.label =
-                format!("leader={leader} in {}", setting.network.name_of(setting.nodes[usize::from(leader) - 1]));
+            let region = setting.nodes[usize::from(new_leader) - 1];
+            trial.label = format!("leader={new_leader} in {}", setting.network.name_of(region));
         }
         Some(trial)
     }
@@ -103,64 +107,14 @@ impl Results {
 
     /// Returns a remark for each trial in which the row at index `row` changes places with other rows.
     pub(crate) fn remarks_on_order(&self, row: usize, trials: &[Trial]) -> Vec<Remark> {
-        let point = &self.points[row];
         let user_keys = self.overridden_keys();
-
-        // Describes how the row moves past `other` in `trial`, if it does.
-        let describe_swap = |trial: &Trial, other_row: usize, other: &Measured| {
-            // A trial's rate is specific to its row, so it says nothing about rows with a different load.
-            let is_same_curve =
-                other.cell.series == point.cell.series && ["leader", "read"].contains(&trial.changed_key());
-            let is_same_position = other.cell.variation() == point.cell.variation()
-                && (&other.cell.panel, other.cell.x.to_bits()) == (&point.cell.panel, point.cell.x.to_bits());
-
-            // If the other row has a trial with the same choice, compare the two trials.
-            let matching_trial =
-                trials.iter().find(|candidate| candidate.row == other_row && candidate.makes_same_choice(trial));
-            let other_result = match matching_trial {
-                Some(matching) if matching.is_usable() => &matching.result,
-                Some(_) => return None,
-                None => other,
-            };
-            let swaps_order = |name: &&str| {
-                let [old, other_old, new, other_new] =
-                    [point, other, &trial.result, other_result].map(|measured| measured.value_of(name));
-                let differ_clearly = |first, second| {
-                    ratio_between(first, second) > point.spread(name).max(other.spread(name)).max(TIE_FACTOR)
-                };
-                // When two rows swap places, the remark goes to the one that changed more.
-                (old < other_old) != (new < other_new)
-                    && differ_clearly(old, other_old)
-                    && differ_clearly(new, other_new)
-                    && ratio_between(old, new) >= ratio_between(other_old, other_new)
-            };
-            let name = trial.comparable_statistics(point).into_iter().find(swaps_order)?;
-            if other_row == row || !(is_same_curve || is_same_position) {
-                return None;
-            }
-
-            // It doesn't count as a loss if the slower row was running at a higher rate.
-            let is_lower = trial.result.value_of(name) < other_result.value_of(name);
-            let is_better = is_lower != (name == "answered");
-            let rate = trial.result.offered_rate();
-            let other_rate = other_result.offered_rate();
-            let loser_has_higher_rate =
-                if is_better { other_rate > TIE_FACTOR * rate } else { rate > TIE_FACTOR * other_rate };
-            if trial.changed_key() == "rate" && loser_has_higher_rate {
-                return None;
-            }
-
-            let direction = if is_lower { "falls below" } else { "rises above" };
-            Some(format!("{} {direction} that of {}", Quantity::from_statistic(name).name(), self.row_name(other)))
-        };
+        let is_relevant =
+            |trial: &&Trial| trial.row == row && trial.is_usable() && !user_keys.contains(&trial.changed_key());
 
         let mut remarks = Vec::new();
-        for trial in trials
-            .iter()
-            .filter(|trial| trial.row == row && trial.is_usable() && !user_keys.contains(&trial.changed_key()))
-        {
-            let valid_rows = self.points.iter().enumerate().filter(|(_, other)| other.holds());
-            let swaps = valid_rows.filter_map(|(other_row, other)| describe_swap(trial, other_row, other));
+        for trial in trials.iter().filter(is_relevant) {
+            let other_rows = (0..self.points.len()).filter(|other| *other != row && self.points[*other].holds());
+            let swaps = other_rows.filter_map(|other_row| self.describe_swap(trial, other_row, trials));
             let description = swaps.collect::<Vec<_>>().join(" and ");
             if !description.is_empty() {
                 remarks.push((ORDER_MESSAGE.to_owned(), format!("{description} with {}", trial.result.cell.label)));
@@ -168,11 +122,60 @@ impl Results {
         }
         remarks
     }
+
+    /// Describes how `trial` moves its row past the row at index `other_row`, if it does.
+    fn describe_swap(&self, trial: &Trial, other_row: usize, trials: &[Trial]) -> Option<String> {
+        let point = &self.points[trial.row];
+        let other = &self.points[other_row];
+
+        // A trial's rate is specific to its row, so it says nothing about rows with a different load.
+        let is_same_curve = other.cell.series == point.cell.series && ["leader", "read"].contains(&trial.changed_key());
+        let is_same_position = other.cell.variation() == point.cell.variation()
+            && (&other.cell.panel, other.cell.x.to_bits()) == (&point.cell.panel, point.cell.x.to_bits());
+        if !(is_same_curve || is_same_position) {
+            return None;
+        }
+
+        // If the other row has a trial with the same choice, compare the two trials.
+        let matching_trial =
+            trials.iter().find(|candidate| candidate.row == other_row && candidate.makes_same_choice(trial));
+        let other_result = match matching_trial {
+            Some(matching) if matching.is_usable() => &matching.result,
+            Some(_) => return None,
+            None => other,
+        };
+
+        let swaps_order = |name: &&str| {
+            let [old, other_old, new, other_new] =
+                [point, other, &trial.result, other_result].map(|measured| measured.value_of(name));
+            let noise_factor = point.spread(name).max(other.spread(name)).max(TIE_FACTOR);
+            // When two rows swap places, the remark goes to the one that changed more.
+            (old < other_old) != (new < other_new)
+                && ratio_between(old, other_old) > noise_factor
+                && ratio_between(new, other_new) > noise_factor
+                && ratio_between(old, new) >= ratio_between(other_old, other_new)
+        };
+        let name = trial.comparable_statistics(point).into_iter().find(swaps_order)?;
+        let is_lower = trial.result.value_of(name) < other_result.value_of(name);
+        let is_better = is_lower != (name == "answered");
+
+        // It doesn't count as a loss if the slower row was running at a higher rate.
+        let rate = trial.result.offered_rate();
+        let other_rate = other_result.offered_rate();
+        let loser_has_higher_rate =
+            if is_better { other_rate > TIE_FACTOR * rate } else { rate > TIE_FACTOR * other_rate };
+        if trial.changed_key() == "rate" && loser_has_higher_rate {
+            return None;
+        }
+
+        let direction = if is_lower { "falls below" } else { "rises above" };
+        Some(format!("{} {direction} that of {}", Quantity::from_statistic(name).name(), self.row_name(other)))
+    }
 }
 
 impl Trial {
-    /// Returns a remark on `point` if this trial changes one of its statistics by more than 10%, and by more than the
-    /// spread between its runs.
+    /// Returns a remark on `point` if this trial violated safety, or if it changes one of the point's statistics by
+    /// more than 10% and by more than the spread between its runs.
     pub(crate) fn remark(&self, point: &Measured) -> Option<Remark> {
         let sentence = match self.changed_key() {
             "leader" => "The result depends on which node is the leader",
@@ -184,10 +187,15 @@ impl Trial {
             return Some((sentence.to_owned(), violation));
         }
 
-        let mut names = self.comparable_statistics(point);
-        if self.changed_key() == "rate" && self.result.offered_rate() > point.value_of("answered") * SMALL_CHANGE_FACTOR
-        {
-            names.insert(0, "answered");
+        if !self.is_usable() {
+            return None;
+        }
+
+        // At a fixed rate, the throughput is worth comparing only if the rate exceeds the row's throughput.
+        let mut statistic_names = self.comparable_statistics(point);
+        let has_higher_rate = self.result.offered_rate() > point.value_of("answered") * SMALL_CHANGE_FACTOR;
+        if self.changed_key() == "rate" && has_higher_rate {
+            statistic_names.insert(0, "answered");
         }
 
         let describe_effect = |name: &str| {
@@ -196,7 +204,7 @@ impl Trial {
             (ratio_between(old, new) > SMALL_CHANGE_FACTOR.max(point.spread(name)))
                 .then(|| Quantity::from_statistic(name).describe_change(new, old))
         };
-        let effects: Vec<_> = names.into_iter().filter(|_| self.is_usable()).filter_map(describe_effect).collect();
+        let effects: Vec<_> = statistic_names.into_iter().filter_map(describe_effect).collect();
         (!effects.is_empty()).then(|| (sentence.to_owned(), format!("{} with {label}", effects.join(" and "))))
     }
 
@@ -210,7 +218,9 @@ impl Trial {
     fn is_usable(&self) -> bool {
         let is_valid = self.result.runs.first().is_some_and(|run| run.verdict.holds() && !run.latency.is_empty());
         let setting = self.result.setting();
-        is_valid && !(setting.is_open_loop() && setting.last_failure().is_none() && self.result.waits_for_clients())
+        let is_overloaded =
+            setting.is_open_loop() && setting.last_failure().is_none() && self.result.waits_for_clients();
+        is_valid && !is_overloaded
     }
 
     /// Returns the names of the statistics for which a single run can be compared with `point`.
@@ -247,7 +257,6 @@ impl Measured {
         &self.cell.setting
     }
 
-    /// Returns the value of the statistic called `name`.
     fn value_of(&self, name: &str) -> f64 {
         self.number(&statistic(name))
     }
@@ -269,10 +278,11 @@ impl Measured {
         if rate == 0 {
             return None;
         }
+
         // Round down to two significant digits.
         let rate = rate - rate % 10_u64.pow(rate.ilog10().saturating_sub(1));
 
-        // At the same rate and latency, the original number of clients would all be busy.
+        // Add clients, because at the same rate and latency the original ones would all be busy.
         let clients = (2 * self.setting().workload.clients + 10).min(MAX_SESSIONS);
         with_changes(&self.cell, &format!("rate={rate} clients={clients}"))
     }
@@ -283,13 +293,14 @@ impl Measured {
         let setting = &mut trial.setting;
         let is_undisturbed =
             setting.faults.iter().all(|(at, _)| *at == 0) && setting.flaws().all(|flaw| flaw.loss() == 0.0);
+
         if is_undisturbed && !setting.is_counted() {
             let slow_latency = (self.value_of("p99").max(self.value_of("mean")) * MILLISECOND as f64) as Time;
             let time_for_enough_operations = (MIN_TOTAL_OPERATIONS / self.value_of("answered") * SECOND as f64) as Time;
+            let time_for_sequential_operations = slow_latency.saturating_mul(MIN_SEQUENTIAL_OPERATIONS);
+
             setting.warm_up = setting.warm_up.min(slow_latency.saturating_mul(MIN_SEQUENTIAL_OPERATIONS / 2));
-            setting.length = setting
-                .length
-                .min(slow_latency.saturating_mul(MIN_SEQUENTIAL_OPERATIONS).max(time_for_enough_operations));
+            setting.length = setting.length.min(time_for_sequential_operations.max(time_for_enough_operations));
         }
         trial
     }

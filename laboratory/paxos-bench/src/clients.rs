@@ -79,8 +79,8 @@ pub(crate) struct Clients {
     operation_by_command: BTreeMap<(u64, u64), usize>,
     arrival_count: usize,
     last_client_id: u64,
-    started: bool,
-    stopped: bool,
+    has_started: bool,
+    is_stopped: bool,
     /// Whether the clients have started their final reads, after all nodes have crashed. These reads are never stale.
     in_final_reads: bool,
 }
@@ -97,6 +97,7 @@ impl Clients {
 
         let new_client = |index: usize| {
             let region_index = index % regions.len();
+
             // Each client starts with its nearest node. If several are equally near, the clients are spread over them.
             let delay_to = |node: &u8| network.way(regions[region_index], nodes[usize::from(*node) - 1]);
             let node_ids = 1..=nodes.len() as u8;
@@ -122,8 +123,8 @@ impl Clients {
             operation_by_command: BTreeMap::new(),
             arrival_count: 0,
             last_client_id: workload.clients as u64,
-            started: false,
-            stopped: false,
+            has_started: false,
+            is_stopped: false,
             in_final_reads: false,
         }
     }
@@ -161,7 +162,7 @@ impl Clients {
     /// Starts the workload. In an open loop, the first operation is due immediately. A client with a request in flight
     /// joins in once it has the response.
     pub(crate) fn start_workload(&mut self) {
-        self.started = true;
+        self.has_started = true;
         for free_in_region in &mut self.free_clients {
             free_in_region.clear();
         }
@@ -195,14 +196,15 @@ impl Clients {
     /// Handles an alarm that was requested with [`Effect::Wake`].
     pub(crate) fn on_alarm(&mut self, alarm: Alarm) {
         match alarm {
-            Alarm::Arrival(_) if self.stopped => {}
-            Alarm::Arrival(intended) => {
+            Alarm::Arrival(_) if self.is_stopped => {}
+            Alarm::Arrival(due_at) => {
                 // If there are fewer clients than regions, only the first regions have a client.
                 let region_index = self.arrival_count % self.backlog.len().min(self.clients.len());
                 self.arrival_count += 1;
-                self.backlog[region_index].push_back(intended);
+                self.backlog[region_index].push_back(due_at);
                 self.drain_backlog(region_index);
 
+                // Schedule the next arrival. The intervals in a Poisson process are exponentially distributed.
                 let interval_secs = match self.setting.workload.arrivals {
                     Arrivals::Poisson(rate) => -(1.0 - self.rng.random::<f64>()).ln() / rate,
                     Arrivals::Constant(rate) => 1.0 / rate,
@@ -210,7 +212,7 @@ impl Clients {
                 };
                 // Cap the interval, so that a tiny rate can't cause an overflow.
                 let interval = ((interval_secs * SECOND as f64) as Time).min(Time::MAX / 2);
-                let next_due = intended + interval;
+                let next_due = due_at + interval;
                 self.effects.push(Effect::Wake(next_due, Alarm::Arrival(next_due)));
             }
             Alarm::Retry(token) => {
@@ -256,7 +258,7 @@ impl Clients {
                 state.session = Some(session);
                 state.sequence = 0;
                 state.pending = None;
-                if self.started {
+                if self.has_started {
                     self.advance_client(client);
                 }
             }
@@ -295,8 +297,8 @@ impl Clients {
     fn drain_backlog(&mut self, region_index: usize) {
         while !self.backlog[region_index].is_empty() {
             let Some(client) = self.free_clients[region_index].pop_front() else { return };
-            let intended = self.backlog[region_index].pop_front().expect("it is not empty");
-            self.start_operation(client, intended);
+            let due_at = self.backlog[region_index].pop_front().expect("it is not empty");
+            self.start_operation(client, due_at);
         }
     }
 
@@ -307,8 +309,8 @@ impl Clients {
         }
 
         let has_more_work = match self.setting.workload.arrivals {
-            Arrivals::Closed => !self.stopped,
-            Arrivals::Counted(limit) => !self.stopped && (self.operations.len() as u64) < limit,
+            Arrivals::Closed => !self.is_stopped,
+            Arrivals::Counted(limit) => !self.is_stopped && (self.operations.len() as u64) < limit,
             Arrivals::Poisson(_) | Arrivals::Constant(_) => {
                 let region_index = self.clients[client].region_index;
                 self.free_clients[region_index].push_back(client);
@@ -320,8 +322,8 @@ impl Clients {
         }
     }
 
-    /// Generates the workload's next operation, which was due at `intended`, and makes `client` send it.
-    fn start_operation(&mut self, client: usize, intended: Time) {
+    /// Generates the workload's next operation, which was due at `due_at`, and makes `client` send it.
+    fn start_operation(&mut self, client: usize, due_at: Time) {
         if !self.has_leader {
             self.clients[client].return_to_initial_target(self.now);
         }
@@ -329,19 +331,19 @@ impl Clients {
         let key = self.keys.sample(client, self.clients[client].region_index, &mut self.rng);
         let kind = if self.rng.random_bool(self.setting.workload.reads / 100.0) { Kind::Get } else { Kind::Put };
         let (key, action) = self.generator.next(&key, kind, self.operations.len() as u64);
-        self.submit_operation(client, key, &action, intended);
+        self.submit_operation(client, key, &action, due_at);
     }
 
     /// Records an operation and sends the request for it.
-    fn submit_operation(&mut self, client: usize, key: String, action: &Action, intended: Time) {
+    fn submit_operation(&mut self, client: usize, key: String, action: &Action, due_at: Time) {
         let index = self.operations.len();
         let read_mode = self.setting.workload.read;
         let Client { id, region_index, session, sequence, .. } = self.clients[client];
-        let reads = matches!(action, Action::Get { .. });
-        let stale = reads && read_mode == Reads::Stale && !self.in_final_reads;
+        let is_read = matches!(action, Action::Get { .. });
+        let is_stale = is_read && read_mode == Reads::Stale && !self.in_final_reads;
 
         let request = match operation(&key, action) {
-            KvOperation::Read(query) if stale => Ask::ReadStale(query),
+            KvOperation::Read(query) if is_stale => Ask::ReadStale(query),
             KvOperation::Read(query) if read_mode != Reads::Logged => Ask::Read(query),
             operation => {
                 let session = session.expect("a client that sends commands has a session");
@@ -352,9 +354,17 @@ impl Clients {
         };
 
         let region = self.setting.clients[region_index];
-        let sent = self.now;
-        let operation =
-            Operation { client: id, place: region, key, reads, stale, intended, sent, ..Operation::default() };
+        let sent_at = self.now;
+        let operation = Operation {
+            client: id,
+            place: region,
+            key,
+            reads: is_read,
+            stale: is_stale,
+            intended: due_at,
+            sent: sent_at,
+            ..Operation::default()
+        };
         self.operations.push(operation);
         self.send_new_request(client, PendingRequest { operation: Some(index), request });
     }
@@ -388,11 +398,9 @@ impl Clients {
     }
 
     fn retry_on_next_node(&mut self, client: usize) {
-        self.clients[client].switch_to_next_node(
-            self.setting.nodes.len() as u8,
-            self.now,
-            self.setting.timing.patience,
-        );
+        let node_count = self.setting.nodes.len() as u8;
+        let timeout = self.setting.timing.patience;
+        self.clients[client].switch_to_next_node(node_count, self.now, timeout);
         self.send_attempt(client);
     }
 }

@@ -36,20 +36,19 @@ impl Pulse {
     pub fn drift(&self, later: &Self) -> f64 {
         let ratio = |first: f64, second: f64| (first / second).max(second / first);
         let sync_ratio = self.sync.zip(later.sync).map_or(1.0, |(first, second)| ratio(first, second));
-        [ratio(self.arithmetic, later.arithmetic), ratio(self.wake, later.wake), sync_ratio]
-            .into_iter()
-            .fold(1.0, f64::max)
+        ratio(self.arithmetic, later.arithmetic).max(ratio(self.wake, later.wake)).max(sync_ratio).max(1.0)
     }
 }
 
 /// Runs `work` repeatedly and returns its median duration in microseconds.
 fn median_micros(rounds: usize, mut work: impl FnMut()) -> f64 {
-    let time_once = |_| {
+    let mut times = Vec::with_capacity(rounds);
+    for _ in 0..rounds {
         let start = Instant::now();
         work();
-        start.elapsed().as_secs_f64() * 1e6
-    };
-    let mut times: Vec<_> = (0..rounds).map(time_once).collect();
+        times.push(start.elapsed().as_secs_f64() * 1e6);
+    }
+
     times.sort_by(f64::total_cmp);
     times[times.len() / 2]
 }
@@ -75,8 +74,8 @@ fn measure_wake() -> f64 {
 fn measure_sync(directory: &Path) -> Option<f64> {
     let mut file = tempfile::tempfile_in(directory).ok()?;
     let mut failed = false;
-    let time =
-        median_micros(4 * ROUNDS, || failed |= file.write_all(&[0; 4_096]).and_then(|()| file.sync_data()).is_err());
+    let write_and_sync = || failed |= file.write_all(&[0; 4_096]).and_then(|()| file.sync_data()).is_err();
+    let time = median_micros(4 * ROUNDS, write_and_sync);
     (!failed).then_some(time)
 }
 
@@ -92,9 +91,12 @@ pub fn facts() -> Vec<(String, String)> {
 /// Returns name-value pairs that describe this machine and the program, which was built from `commit`. A value that
 /// can't be determined is reported as `unknown`.
 pub fn facts_of(commit: Option<String>) -> Vec<(String, String)> {
-    let processor = fs::read_to_string("/proc/cpuinfo").ok().and_then(|text| {
-        text.lines().find_map(|line| Some(line.strip_prefix("model name")?.split_once(": ")?.1.to_owned()))
-    });
+    let parse_model_name = |line: &str| {
+        let (_, model) = line.strip_prefix("model name")?.split_once(": ")?;
+        Some(model.to_owned())
+    };
+    let processor = fs::read_to_string("/proc/cpuinfo").ok().and_then(|text| text.lines().find_map(parse_model_name));
+
     let facts = [
         ("program", Some(format!("paxos {}", env!("CARGO_PKG_VERSION")))),
         ("commit", commit),

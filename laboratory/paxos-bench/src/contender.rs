@@ -107,25 +107,36 @@ const UNLISTED: &[Contender] = &[
     },
 ];
 
-const fn from_catalogue(protocol: Protocol, hue: u8, about: &'static str) -> Contender {
+/// Creates a contender for a protocol in `paxos-catalogue`, with its default quorums.
+const fn from_catalogue(protocol: Protocol, hue: u8, description: &'static str) -> Contender {
     let name = protocol.name();
     let title = protocol.title();
-    Contender { name, title, hue, about, protocol, phase2_quorum: None, cluster: Some(&[]), kind: Kind::Catalogued }
+    Contender {
+        name,
+        title,
+        hue,
+        about: description,
+        protocol,
+        phase2_quorum: None,
+        cluster: Some(&[]),
+        kind: Kind::Catalogued,
+    }
 }
 
+/// Creates a thrifty Flexible Paxos contender, in which `phase2_quorum` nodes choose a value.
 const fn flexible(name: &'static str, title: &'static str, hue: u8, phase2_quorum: u8) -> Contender {
-    let about = "the smaller the quorum that chooses a value, the larger the election quorum";
+    let description = "the smaller the quorum that chooses a value, the larger the election quorum";
     Contender {
         name,
         title,
         phase2_quorum: Some(phase2_quorum),
         cluster: Some(THRIFTY_OPTIONS),
-        ..from_catalogue(Protocol::Multi, hue, about)
+        ..from_catalogue(Protocol::Multi, hue, description)
     }
 }
 
-const fn buggy(bug: Bug, hue: u8, about: &'static str) -> Contender {
-    Contender { cluster: None, kind: Kind::Buggy(bug), ..from_catalogue(Protocol::Multi, hue, about) }
+const fn buggy(bug: Bug, hue: u8, description: &'static str) -> Contender {
+    Contender { cluster: None, kind: Kind::Buggy(bug), ..from_catalogue(Protocol::Multi, hue, description) }
 }
 
 /// Returns the protocols that [`contenders`] leaves out: variants for particular scenarios, and deliberately incorrect
@@ -165,15 +176,19 @@ impl Contender {
 
     /// Returns the quorum rule for a cluster of `node_count` nodes.
     pub(crate) fn quorum_rule(&self, node_count: u8) -> Rule {
-        self.phase2_quorum
-            .map_or(self.protocol.quorums(), |phase2| Rule::Flexible((node_count + 1).saturating_sub(phase2), phase2))
+        let Some(phase2) = self.phase2_quorum else { return self.protocol.quorums() };
+
+        // Use the smallest phase 1 quorum that intersects every phase 2 quorum.
+        let phase1 = (node_count + 1).saturating_sub(phase2);
+        Rule::Flexible(phase1, phase2)
     }
 
     /// Returns the quorums for the initial members in `setting`. Also rejects membership changes and read modes that
     /// this contender doesn't support.
     pub(crate) fn initial_quorums(&self, setting: &Setting) -> Result<Quorums, String> {
         let supports_membership_changes = self.protocol.has_leader() && matches!(self.kind, Kind::Catalogued);
-        if !supports_membership_changes && setting.faults.iter().any(|(_, fault)| fault.membership_change().is_some()) {
+        let changes_membership = setting.faults.iter().any(|(_, fault)| fault.membership_change().is_some());
+        if changes_membership && !supports_membership_changes {
             return Err(format!("{}: {}", self.display_title(), Objection::Fixed));
         }
 

@@ -46,17 +46,20 @@ use std::{
 
 use hdrhistogram::Histogram;
 
-use crate::{Experiment, Measured, Metric, Run, Times, statistics::statistic};
+use crate::{Experiment, Measured, Metric, Run, statistics::statistic};
 
 /// Writes all the CSV files to `directory`.
 pub(crate) fn write(directory: &Path, experiments: &[Experiment]) -> io::Result<()> {
-    // `headings` has three groups of columns: some that identify the point, the file's own, and more for the point.
+    // `headings` has three groups of columns. The first and last describe the point, and `lines_for` fills the middle
+    // one.
     let write_file = |file_name: &str, headings: [&str; 3], lines_for: fn(&Measured) -> Vec<String>| {
         let mut file = BufWriter::new(File::create(directory.join(file_name))?);
         writeln!(file, "{}", headings.join(","))?;
+
+        let [leading_headings, _, trailing_headings] = headings;
         for experiment in experiments {
             for point in &experiment.results.points {
-                let [prefix, suffix] = [headings[0], headings[2]].map(|columns| {
+                let [prefix, suffix] = [leading_headings, trailing_headings].map(|columns| {
                     let fields = columns.split(',').map(|column| point_field(column, experiment, point));
                     fields.collect::<Vec<_>>().join(",")
                 });
@@ -70,8 +73,10 @@ pub(crate) fn write(directory: &Path, experiments: &[Experiment]) -> io::Result<
 
     let point_columns = "scenario,panel,series,contender,x,label";
     write_file("runs.csv", [point_columns, "seed,counts,metric,value,unit", "changed"], run_lines)?;
+
     let region_columns = "seed,region,operations,mean_ms,p50_ms,p90_ms,p99_ms,max_ms";
     write_file("regions.csv", [point_columns, region_columns, "changed"], region_lines)?;
+
     let statistics: Vec<_> = statistic_columns().map(|(name, _)| format!("{name},{name}_low,{name}_high")).collect();
     let summary_columns = format!("runs,counts,{}", statistics.join(","));
     write_file("points.csv", [point_columns, &summary_columns, "changed"], summary_line)?;
@@ -116,9 +121,9 @@ fn run_lines(point: &Measured) -> Vec<String> {
         for metric in Metric::ALL {
             add_line(metric.name(), Some(run.number(metric)), metric.unit());
         }
-        for (prefix, times) in
-            [("", &run.latency), ("chosen_", &run.until_chosen), ("from_sending_", &run.from_sending)]
-        {
+
+        let histograms = [("", &run.latency), ("chosen_", &run.until_chosen), ("from_sending_", &run.from_sending)];
+        for (prefix, times) in histograms {
             for (name, fraction) in [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("p99.9", 0.999), ("max", 1.0)] {
                 add_line(&format!("{prefix}{name}"), quantile_ms(times, fraction), "ms");
             }
@@ -133,12 +138,12 @@ fn node_lines(point: &Measured) -> Vec<String> {
     let mut lines = Vec::new();
     for run in valid_runs(point) {
         for (node, traffic) in (1..).zip(&run.did.traffic) {
-            let sent =
+            let phases =
                 traffic.sent.iter().map(|(phase, (messages, bytes))| (phase.as_str(), *messages, bytes.to_string()));
+            let syncs = ("sync", traffic.syncs, traffic.written.to_string());
             let cpu_time = traffic.busy.map(|time| ("processor_us", time / 1_000, String::new()));
-            for (kind, count, bytes) in
-                sent.chain([("sync", traffic.syncs, traffic.written.to_string())]).chain(cpu_time)
-            {
+
+            for (kind, count, bytes) in phases.chain([syncs]).chain(cpu_time) {
                 lines.push(format!("{},n{node},{kind},{count},{bytes}", run.seed));
             }
         }
@@ -148,23 +153,31 @@ fn node_lines(point: &Measured) -> Vec<String> {
 
 /// Returns a point's lines in `timeline.csv`, one for each tenth of a second of each run.
 fn timeline_lines(point: &Measured) -> Vec<String> {
-    let tenths = valid_runs(point).flat_map(|run| run.timeline.iter().enumerate().map(|tenth| (run.seed, tenth)));
-    tenths.map(|(seed, (tenth, responses))| format!("{seed},{tenth},{responses}")).collect()
+    let mut lines = Vec::new();
+    for run in valid_runs(point) {
+        let seed = run.seed;
+        for (tenth, responses) in run.timeline.iter().enumerate() {
+            lines.push(format!("{seed},{tenth},{responses}"));
+        }
+    }
+    lines
 }
 
 /// Returns a point's lines in `regions.csv`, with the client latency in each region of each run.
 fn region_lines(point: &Measured) -> Vec<String> {
     let setting = &point.cell.setting;
-    let region_latencies =
-        valid_runs(point).flat_map(|run| setting.clients.iter().zip(&run.places).map(|entry| (run.seed, entry)));
-
-    let to_line = |(seed, (region, times)): (u64, (&usize, &Times))| {
-        let region = setting.network.regions.get(*region).map_or_else(String::new, |region| escape(region));
-        let mean = format_number((!times.is_empty()).then(|| times.mean() / 1_000.0));
-        let [p50, p90, p99, max] = [0.5, 0.9, 0.99, 1.0].map(|fraction| format_number(quantile_ms(times, fraction)));
-        format!("{seed},{region},{},{mean},{p50},{p90},{p99},{max}", times.len())
-    };
-    region_latencies.map(to_line).collect()
+    let mut lines = Vec::new();
+    for run in valid_runs(point) {
+        let seed = run.seed;
+        for (region, times) in setting.clients.iter().zip(&run.places) {
+            let region = setting.network.regions.get(*region).map_or_else(String::new, |name| escape(name));
+            let mean = format_number((!times.is_empty()).then(|| times.mean() / 1_000.0));
+            let [p50, p90, p99, max] =
+                [0.5, 0.9, 0.99, 1.0].map(|fraction| format_number(quantile_ms(times, fraction)));
+            lines.push(format!("{seed},{region},{},{mean},{p50},{p90},{p99},{max}", times.len()));
+        }
+    }
+    lines
 }
 
 /// Returns the heading of each statistic's column in `points.csv`, with the name of the statistic.

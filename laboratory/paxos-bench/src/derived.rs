@@ -1,8 +1,8 @@
 //! Finds results that are determined by a duration that the user didn't choose: a timeout or the length of the run.
 //!
 //! The `window` module derives these durations with a generous margin. After a fault, a column may then just show the
-//! timeout, whatever the protocol does. To detect this, [`Results::try_without_limits`] repeats the first run once for
-//! each timeout that may have expired, with that timeout halved.
+//! timeout, whatever the protocol does. To detect this, [`Results::try_without_limits`] makes a *trial* for each
+//! timeout that may have expired: it repeats the first run with that timeout halved.
 
 use crate::{
     Cell, MILLISECOND, Measured, Results, Time, Timing, limits::LARGE_CHANGE_FACTOR, remarks::Remark, scope::Quantity,
@@ -15,8 +15,10 @@ impl Results {
     pub(crate) fn timeout_trials(&self, point: &Measured) -> Vec<Cell> {
         let cell @ Cell { setting, .. } = &point.cell;
         let user_keys = self.overridden_keys();
-        let Timing { heartbeat, election, retry, patience } = setting.timing;
-        let longest_wait = TIMEOUT_STATISTICS.iter().map(|name| point.number(&statistic(name))).fold(0.0, f64::max);
+        let Timing { heartbeat, election, retry, patience: client_timeout } = setting.timing;
+        let [min_election, min_retry] = [election, retry].map(|(min, _)| min);
+
+        let longest_wait_ms = TIMEOUT_STATISTICS.iter().map(|name| point.number(&statistic(name))).fold(0.0, f64::max);
         let has_loss = setting.flaws().any(|flaw| flaw.loss() > 0.0);
         let has_failure = setting.last_failure().is_some();
 
@@ -24,19 +26,24 @@ impl Results {
         // Each entry has the key, the shortest possible wait, the halved value, and whether the timeout can affect the
         // result.
         let timeouts = [
-            ("timing.patience", patience, format_time(patience / 2), true),
+            ("timing.patience", client_timeout, format_time(client_timeout / 2), true),
             // After a connection closes, a node waits for only a fraction of its election timeout.
-            ("timing.election", if has_failure { election.0 / 10 } else { election.0 }, halve_range(election), true),
+            (
+                "timing.election",
+                if has_failure { min_election / 10 } else { min_election },
+                halve_range(election),
+                true,
+            ),
             // Heartbeats retransmit lost messages. Without loss, they affect only the random numbers in an election.
             ("timing.heartbeat", heartbeat, format_time(heartbeat / 2), has_loss),
             // The backoff after collisions is tested in `limits`.
-            ("timing.retry", retry.0, halve_range(retry), has_loss || has_failure),
+            ("timing.retry", min_retry, halve_range(retry), has_loss || has_failure),
         ];
 
         let mut trials = Vec::new();
         for (key, min_wait, halved, can_matter) in timeouts {
             let is_derived = !user_keys.contains(&key) && !user_keys.contains(&"timing") && !cell.ignores(key);
-            let may_have_expired = (min_wait / 2) as f64 <= longest_wait * MILLISECOND as f64;
+            let may_have_expired = (min_wait / 2) as f64 <= longest_wait_ms * MILLISECOND as f64;
             // In an overloaded row, operations wait for each other rather than for a timer.
             if point.is_overloaded() || !(can_matter && is_derived && may_have_expired) {
                 continue;
@@ -57,25 +64,32 @@ impl Results {
         let outage_percent = 100.0 * point.number(&statistic("gap")) * MILLISECOND as f64 / setting.length as f64;
         let is_dominated_by_outage =
             !setting.is_counted() && setting.last_failure().is_some() && outage_percent > LONG_OUTAGE_PERCENT;
-        (is_derived && is_dominated_by_outage)
-            .then(|| (LENGTH_MESSAGE.to_owned(), format!("{outage_percent:.0}% of {}", format_time(setting.length))))
+        if !(is_derived && is_dominated_by_outage) {
+            return None;
+        }
+
+        Some((LENGTH_MESSAGE.to_owned(), format!("{outage_percent:.0}% of {}", format_time(setting.length))))
     }
 }
 
 impl Measured {
     /// Returns a remark on this point if a statistic is much lower in `trial`, which ran with a shorter timeout.
     pub(crate) fn remark_on_timeout(&self, trial: &Self) -> Option<Remark> {
-        let runs = [self.runs.first()?, trial.runs.first().filter(|run| run.verdict.holds())?];
-        TIMEOUT_STATISTICS.into_iter().find_map(|name| {
-            let column = statistic(name);
-            let overall = self.number(&column);
-            let [same_seed, with_shorter_timeout] = runs.map(|run| column(&[run]));
+        let first_run = self.runs.first()?;
+        let trial_run = trial.runs.first().filter(|run| run.verdict.holds())?;
+
+        for name in TIMEOUT_STATISTICS {
+            let value_of = statistic(name);
+            let overall_value = self.number(&value_of);
+            let trial_value = value_of(&[trial_run]);
+
             // The first run may be better than the others by chance, so the trial must beat both values.
-            (LARGE_CHANGE_FACTOR * with_shorter_timeout < overall.min(same_seed)).then(|| {
-                let effect = Quantity::from_statistic(name).describe_change(with_shorter_timeout, overall);
-                (TIMEOUT_MESSAGE.to_owned(), format!("{effect} with {}", trial.cell.label))
-            })
-        })
+            if LARGE_CHANGE_FACTOR * trial_value < overall_value.min(value_of(&[first_run])) {
+                let effect = Quantity::from_statistic(name).describe_change(trial_value, overall_value);
+                return Some((TIMEOUT_MESSAGE.to_owned(), format!("{effect} with {}", trial.cell.label)));
+            }
+        }
+        None
     }
 }
 
@@ -83,7 +97,7 @@ const TIMEOUT_MESSAGE: &str = "The result depends on a timeout that you didn't s
 const LENGTH_MESSAGE: &str = "The outage takes up a large part of the run, so throughput and latency depend on the run \
                               length (use --set length=TIME)";
 
-/// The statistics that are the first to show the effect of a timeout.
+/// The statistics that are the first to show the effect of a timeout. `gap` is the longest time without a response.
 const TIMEOUT_STATISTICS: [&str; 3] = ["gap", "leaderless", "p99"];
 /// An outage counts as long if it takes up more than this percentage of the run.
 const LONG_OUTAGE_PERCENT: f64 = 10.0;

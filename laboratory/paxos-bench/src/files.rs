@@ -42,20 +42,12 @@ pub fn write(
     report: &Report,
     (before, after): (&Pulse, &Pulse),
 ) -> io::Result<()> {
-    // Remove the old figures and latency logs, because this report may have fewer of them.
-    for scenario in scenarios() {
-        let extra_names =
-            scenario.figures().flat_map(|name| EXTRA_FIGURE_SUFFIXES.map(|suffix| format!("{name}{suffix}")));
-        let names = scenario.figures().map(String::from).chain(extra_names);
-        let figure_paths = names.flat_map(|name| ["", "-bare"].map(|variant| format!("figures/{name}{variant}.svg")));
-        for old_path in figure_paths.chain([format!("latency/{}.hlog", scenario.name)]) {
-            let _ = fs::remove_file(directory.join(old_path)); // the file usually doesn't exist
-        }
-    }
+    remove_old_files(directory);
 
     fs::create_dir_all(directory.join("latency"))?;
     fs::write(directory.join("report.json"), serde_json::to_string_pretty(report)?)?;
     draw(directory, report)?;
+
     let manifest = manifest(experiments, report, (before, after));
     fs::write(directory.join("manifest.json"), serde_json::to_string_pretty(&manifest)?)?;
 
@@ -67,6 +59,20 @@ pub fn write(
     Ok(())
 }
 
+/// Removes the figures and latency logs of an earlier report, because the new one may have fewer of them.
+fn remove_old_files(directory: &Path) {
+    for scenario in scenarios() {
+        let extra_names =
+            scenario.figures().flat_map(|name| EXTRA_FIGURE_SUFFIXES.map(|suffix| format!("{name}{suffix}")));
+        let names = scenario.figures().map(String::from).chain(extra_names);
+        let figure_paths = names.flat_map(|name| ["", "-bare"].map(|variant| format!("figures/{name}{variant}.svg")));
+
+        for old_path in figure_paths.chain([format!("latency/{}.hlog", scenario.name)]) {
+            let _ = fs::remove_file(directory.join(old_path)); // the file usually doesn't exist
+        }
+    }
+}
+
 /// Builds the contents of `manifest.json`.
 fn manifest(experiments: &[Experiment], report: &Report, (before, after): (&Pulse, &Pulse)) -> Value {
     let facts: Map<_, _> = report.facts.iter().map(|(name, fact)| (name.clone(), fact.as_str().into())).collect();
@@ -74,6 +80,7 @@ fn manifest(experiments: &[Experiment], report: &Report, (before, after): (&Puls
         let Cell { contender, panel, series, x, setting, .. } = &point.cell;
         json!({ "protocol": contender.name, "panel": panel, "series": series, "x": x, "setting": setting })
     };
+
     let scenarios = experiments.iter().map(|experiment| {
         json!({
             "name": experiment.scenario.name,
@@ -104,7 +111,8 @@ pub fn draw(directory: &Path, report: &Report) -> io::Result<()> {
     fs::write(directory.join("report.html"), report.html())
 }
 
-/// Writes the latency histogram of each valid run to an HdrHistogram interval log.
+/// Writes the latency histogram of each valid run to an HdrHistogram interval log. An entry's tag identifies the point,
+/// and its start time in seconds is the run's seed.
 fn write_latencies(path: &Path, experiment: &Experiment) -> io::Result<()> {
     let mut writer = BufWriter::new(File::create(path)?);
     let mut serializer = V2DeflateSerializer::new();

@@ -76,8 +76,11 @@ impl Flaw {
 
     /// Swaps the two nodes wherever they appear in the link.
     pub(crate) fn swap_nodes(&mut self, first_node: u8, second_node: u8) {
-        let swap =
-            |node| if node == first_node || node == second_node { first_node + second_node - node } else { node };
+        let swap = |node| match node {
+            _ if node == first_node => second_node,
+            _ if node == second_node => first_node,
+            _ => node,
+        };
         let ends = self.link.map(|(first, second)| (swap(first), swap(second)));
         self.link = ends.map(|(first, second)| (first.min(second), first.max(second)));
     }
@@ -87,9 +90,10 @@ impl FromStr for Flaw {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let (name, value) = text.split_once('=').ok_or("expected a setting such as loss=5 or delay=1-2:20ms")?;
-        let Some((link, amount)) = value.split_once(':') else { return Self::parse(name, None, value) };
-        Self::parse(name, Some(link.split_once('-').ok_or("expected a link such as 1-2 before the colon")?), amount)
+        let (kind, value) = text.split_once('=').ok_or("expected a setting such as loss=5 or delay=1-2:20ms")?;
+        let Some((link, amount)) = value.split_once(':') else { return Self::parse(kind, None, value) };
+        let ends = link.split_once('-').ok_or("expected a link such as 1-2 before the colon")?;
+        Self::parse(kind, Some(ends), amount)
     }
 }
 

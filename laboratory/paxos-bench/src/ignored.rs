@@ -1,4 +1,5 @@
-//! Lists the settings that have no effect on a point, so that a table can warn about them.
+//! Lists the settings that have no effect on a *point* (a protocol with its settings), so that a table can warn about
+//! them.
 //!
 //! `tests/fair` checks this list against runs of each protocol.
 
@@ -18,6 +19,7 @@ impl Cell {
         let setting = &self.setting;
         let defaults = Setting::default();
         let is_expected_to_matter = |name: &&str| match *name {
+            // The user overrode this setting, or its whole group.
             _ if user_keys.iter().any(|key| key == name || name.split('.').next() == Some(key)) => true,
             // The scenario changed these settings for the other protocols.
             "batch" => setting.batch != defaults.batch,
@@ -40,11 +42,13 @@ impl Cell {
         const READ_SETTINGS: &[&str] = &["read", "workload.read"];
         let protocol = self.contender.protocol;
         let setting @ Setting { workload, costs, .. } = &self.setting;
+
         let has_leader = protocol.has_leader();
         let is_log = !self.contender.orders_by_key();
         let read_mode = workload.read;
         let has_reads = workload.reads > 0.0;
-        let syncs_are_free = costs.sync.1 == 0 && costs.written == 0;
+        let (_, max_sync_time) = costs.sync;
+        let syncs_are_free = max_sync_time == 0 && costs.written == 0;
         let cpu_is_free = Costs { wire: 0, sync: (0, 0), written: 0, ..*costs } == Costs::FREE;
 
         // Each rule has a condition, the settings that are ignored when it holds, and the reason.

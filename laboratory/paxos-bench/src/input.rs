@@ -26,7 +26,7 @@ pub fn changed_points(
     }
 
     let read_schedule = |file: &Path| match read_file(file, MAX_TEXT) {
-        Ok(lines) => Ok((file.display().to_string(), lines)),
+        Ok(text) => Ok((file.display().to_string(), text)),
         Err(error) => Err(format!("cannot read {}: {error}", file.display())),
     };
     let schedule = schedule.map(read_schedule).transpose()?;
@@ -37,15 +37,15 @@ pub fn changed_points(
     }
 
     let cells = Question::new(changes, schedule.clone())?.points(scenario, cells)?;
-    if let Some((file, lines)) = schedule {
+    if let Some((file, text)) = schedule {
         // Warn here only about lines that have no effect on any point. The others are reported below the table.
-        let mut idle_lines_per_point = cells.iter().map(|cell| cell.idle_lines(&lines));
-        let mut always_idle = idle_lines_per_point.next().unwrap_or_default();
-        for idle_here in idle_lines_per_point {
-            always_idle.retain(|line| idle_here.contains(line));
+        let mut warnings_per_point = cells.iter().map(|cell| cell.idle_lines(&text));
+        let mut common_warnings = warnings_per_point.next().unwrap_or_default();
+        for point_warnings in warnings_per_point {
+            common_warnings.retain(|warning| point_warnings.contains(warning));
         }
-        for line in always_idle {
-            warn(format!("warning: {file}: {line}"));
+        for warning in common_warnings {
+            warn(format!("warning: {file}: {warning}"));
         }
     }
     Ok(cells)

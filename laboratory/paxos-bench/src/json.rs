@@ -2,47 +2,13 @@
 
 use serde_json::{Map, Value, json};
 
-use crate::{Experiment, Metric};
+use crate::{Experiment, Measured, Metric};
 
 impl Experiment {
     /// Returns all points with their statistics, the expected results and the warnings as JSON. If `from_sending` is
     /// true, latency is measured from the moment a request was sent.
     pub fn to_json(&self, from_sending: bool) -> Value {
-        let points = self.results.points.iter().map(|point| {
-            let names = Metric::ALL.into_iter().map(Metric::name).chain(["p50", "p90", "p99", "mean", "gap-p99"]);
-            let estimates: Vec<_> =
-                names.filter_map(|name| Some((name.to_owned(), point.named(name, from_sending)?))).collect();
-            let values: Map<_, _> =
-                estimates.iter().map(|(name, estimate)| (name.clone(), json!(estimate.value))).collect();
-            let intervals: Map<_, _> = estimates
-                .into_iter()
-                .filter(|_| point.has_interval())
-                .map(|(name, estimate)| (name, json!([estimate.low, estimate.high])))
-                .collect();
-
-            let cell = &point.cell;
-            let region_names = &cell.setting.network.regions;
-            let region_means: Map<_, _> = point
-                .region_latencies()
-                .into_iter()
-                .map(|(region, mean)| (region_names[region].clone(), json!(mean)))
-                .collect();
-
-            json!({
-                "protocol": cell.contender.name,
-                "series": cell.series,
-                "panel": cell.panel,
-                "x": cell.x,
-                "label": cell.label,
-                "runs": point.runs.len(),
-                "counts": point.holds(),
-                "why": point.why(),
-                "steady": point.is_steady(),
-                "regions": region_means,
-                "median": values,
-                "interval": intervals,
-            })
-        });
+        let points = self.results.points.iter().map(|point| point_to_json(point, from_sending));
 
         json!({
             "scenario": self.scenario.name,
@@ -56,4 +22,39 @@ impl Experiment {
             "points": points.collect::<Vec<_>>(),
         })
     }
+}
+
+/// Converts one point to JSON: its identity, whether it is valid, and its statistics with their confidence intervals.
+fn point_to_json(point: &Measured, from_sending: bool) -> Value {
+    let statistic_names = Metric::ALL.into_iter().map(Metric::name).chain(["p50", "p90", "p99", "mean", "gap-p99"]);
+    let mut values = Map::new();
+    let mut intervals = Map::new();
+    for name in statistic_names {
+        let Some(estimate) = point.named(name, from_sending) else { continue };
+        values.insert(name.to_owned(), json!(estimate.value));
+        if point.has_interval() {
+            intervals.insert(name.to_owned(), json!([estimate.low, estimate.high]));
+        }
+    }
+
+    let cell = &point.cell;
+    let mut region_means = Map::new();
+    for (region, mean) in point.region_latencies() {
+        region_means.insert(cell.setting.network.regions[region].clone(), json!(mean));
+    }
+
+    json!({
+        "protocol": cell.contender.name,
+        "series": cell.series,
+        "panel": cell.panel,
+        "x": cell.x,
+        "label": cell.label,
+        "runs": point.runs.len(),
+        "counts": point.holds(),
+        "why": point.why(),
+        "steady": point.is_steady(),
+        "regions": region_means,
+        "median": values,
+        "interval": intervals,
+    })
 }

@@ -7,6 +7,14 @@ use crate::{Contender, Fault, Network, Reads, Region, Setting, Time, contenders}
 /// The value of `leader=` that selects the first node in [`Setting::ranked_leaders`].
 pub(crate) const BEST_LEADER: &str = "best";
 
+/// How well a node would lead. A lower rank is better, and the fields are compared in order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct LeaderRank {
+    /// Whether a fault or a lossy link names the node.
+    is_impaired: bool,
+    network_delay: Time,
+}
+
 impl Setting {
     /// Resolves the value of `leader=` to a node number. The value is a node, the name of a location, or
     /// [`BEST_LEADER`].
@@ -18,15 +26,16 @@ impl Setting {
         let named_region = self.network.find_region(value);
         let node_in_region =
             (1..).zip(&self.nodes).find(|(_, region)| Some(**region) == named_region).map(|(node, _)| node);
-        let number = value.strip_prefix(['n', 'N']).unwrap_or(value).parse().ok();
+        let prefixed_number = value.strip_prefix(['n', 'N']).unwrap_or(value).parse().ok();
+        if let Some(node) = value.parse().ok().or(node_in_region).or(prefixed_number) {
+            return Ok(node);
+        }
 
-        value.parse().ok().or(node_in_region).or(number).ok_or_else(|| {
-            let has_node = |(region, _): &(Region, _)| self.nodes.contains(region);
-            let locations = self.network.regions.iter().enumerate().filter(has_node).map(|(_, name)| name.as_str());
-            let cause = if named_region.is_some() { "there is no node in this location" } else { "unknown location" };
-            let locations = locations.collect::<Vec<_>>().join("; ");
-            format!("{cause}: expected a node number, `{BEST_LEADER}` or one of {locations}")
-        })
+        let has_node = |(region, _): &(Region, _)| self.nodes.contains(region);
+        let locations = self.network.regions.iter().enumerate().filter(has_node).map(|(_, name)| name.as_str());
+        let locations = locations.collect::<Vec<_>>().join("; ");
+        let cause = if named_region.is_some() { "there is no node in this location" } else { "unknown location" };
+        Err(format!("{cause}: expected a node number, `{BEST_LEADER}` or one of {locations}"))
     }
 
     /// Returns the [highest-ranked](Self::ranked_leaders) node, considering only the faults that occur at time 0.
@@ -35,9 +44,8 @@ impl Setting {
         self.ranked_leaders(contender, &initial_faults).first().map_or(self.leader, |(_, node)| *node)
     }
 
-    /// Returns the initial members with their ranks, best leader first. Nodes that have a lossy link or appear in
-    /// `faults` come last, and otherwise the network delay decides. Equally good nodes have the same rank.
-    pub(crate) fn ranked_leaders(&self, contender: &Contender, faults: &[(Time, Fault)]) -> Vec<((bool, Time), u8)> {
+    /// Returns the initial members with their ranks, best leader first. The current leader wins a tie.
+    pub(crate) fn ranked_leaders(&self, contender: &Contender, faults: &[(Time, Fault)]) -> Vec<(LeaderRank, u8)> {
         // `leader=best` is resolved before the setting is validated.
         if self.clone().validated().is_err() {
             return Vec::new();
@@ -45,13 +53,17 @@ impl Setting {
 
         let lossy_links = self.links.iter().filter(|flaw| flaw.loss() > 0.0).map(|flaw| Fault::Link(*flaw));
         let faults: Vec<Fault> = faults.iter().map(|(_, fault)| fault.clone()).chain(lossy_links).collect();
+
         // Replacing a node with the nonexistent node 0 changes a fault only if the fault mentions that node.
         let mentions = |fault: &Fault, node| {
             let mut replaced = fault.clone();
             replaced.swap_nodes(node, 0);
             replaced != *fault
         };
-        let rank = |node| (faults.iter().any(|fault| mentions(fault, node)), self.mean_network_delay(contender, node));
+        let rank = |node| LeaderRank {
+            is_impaired: faults.iter().any(|fault| mentions(fault, node)),
+            network_delay: self.mean_network_delay(contender, node),
+        };
 
         let mut ranking: Vec<_> = self.initial_members().iter().map(|NodeId(node)| (rank(node), node)).collect();
         ranking.sort_by_key(|(rank, node)| (*rank, *node != self.leader));
@@ -77,11 +89,13 @@ impl Setting {
         // Leased reads don't wait for a quorum.
         let leased_fraction = if self.workload.read == Reads::Leased { self.workload.reads / 100.0 } else { 0.0 };
         let client_regions = &self.clients[..self.clients.len().min(self.workload.clients)];
-        let to_leader = client_regions.iter().copied().map(round_trip_to).sum::<Time>() / client_regions.len() as Time;
-        to_leader + (vote_delays[quorum_size - 1] as f64 * (1.0 - leased_fraction)) as Time
+        let client_delay =
+            client_regions.iter().copied().map(round_trip_to).sum::<Time>() / client_regions.len() as Time;
+        let quorum_delay = (vote_delays[quorum_size - 1] as f64 * (1.0 - leased_fraction)) as Time;
+        client_delay + quorum_delay
     }
 }
 
-fn round_trip(network: &Network, one: Region, other: Region) -> Time {
-    network.way(one, other) + network.way(other, one)
+fn round_trip(network: &Network, from: Region, to: Region) -> Time {
+    network.way(from, to) + network.way(to, from)
 }

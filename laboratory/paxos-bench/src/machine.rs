@@ -37,10 +37,10 @@ impl Machine {
     pub fn of_runs(contender: &Contender, runs: &[(&Setting, &Run)]) -> Self {
         let [message, kilobyte, flush] = fit_costs(runs, cpu_usage);
         let [sync, written] = fit_costs(runs, |_, run| {
-            (
-                sum_over_nodes(run, |node| node.syncing),
-                [sum_over_nodes(run, |node| node.syncs), sum_over_nodes(run, |node| node.written) / 1e3],
-            )
+            let sync_time = sum_over_nodes(run, |node| node.syncing);
+            let sync_count = sum_over_nodes(run, |node| node.syncs);
+            let kilobytes_written = sum_over_nodes(run, |node| node.written) / 1e3;
+            (sync_time, [sync_count, kilobytes_written])
         });
         let [client] = fit_costs(runs, |_, run| {
             let client_cpu_time = run.did.asking.expect("the system reports the clients' CPU time");
@@ -53,22 +53,24 @@ impl Machine {
         Self { costs, way: 0, cores, crowded: 1.0 }.fit_delay_and_contention(contender, runs)
     }
 
-    /// Fits `way` and `crowded`, which a node's counters don't measure. A single client mostly waits for messages, so
-    /// its runs determine `way`. Many clients mostly wait for the CPU, so their runs determine `crowded`.
+    /// Fits the message delay (`way`) and the contention factor (`crowded`), which a node's counters don't measure. A
+    /// single client mostly waits for messages, so its runs determine the delay. Many clients mostly wait for the CPU,
+    /// so their runs determine the contention.
     fn fit_delay_and_contention(mut self, contender: &Contender, runs: &[(&Setting, &Run)]) -> Self {
         // Average the response interval over all runs of each setting.
-        let mut loads: Vec<(&Setting, Vec<f64>)> = Vec::new();
+        let mut intervals_by_setting: Vec<(&Setting, Vec<f64>)> = Vec::new();
         for (setting, run) in runs {
-            match loads.iter_mut().find(|(other, _)| other == setting) {
+            match intervals_by_setting.iter_mut().find(|(other, _)| other == setting) {
                 Some((_, intervals)) => intervals.push(response_interval(run)),
-                None => loads.push((setting, vec![response_interval(run)])),
+                None => intervals_by_setting.push((setting, vec![response_interval(run)])),
             }
         }
-        let loads = loads
+        let mean_intervals = intervals_by_setting
             .into_iter()
             .map(|(setting, intervals)| (setting, intervals.iter().sum::<f64>() / intervals.len() as f64));
+
         let (single_client, multi_client): (Vec<_>, Vec<_>) =
-            loads.partition(|(setting, _)| setting.workload.clients == 1);
+            mean_intervals.partition(|(setting, _)| setting.workload.clients == 1);
         let (single_client_setting, single_client_interval) =
             *single_client.first().expect("at least one run has a single client");
 
@@ -88,6 +90,7 @@ impl Machine {
                 }
             }
 
+            // Attribute the remaining error for a single client to the message delay.
             let shortfall = single_client_interval - self.predicted_interval(contender, single_client_setting);
             self.way = (self.way as f64 + shortfall / MESSAGE_DELAYS_PER_OPERATION).max(0.0) as Time;
         }
@@ -98,23 +101,27 @@ impl Machine {
     /// their proportions.
     pub(crate) fn with_costs_of(&self, setting: &Setting, run: &Run) -> Self {
         let Costs { step, kilobyte, flush, .. } = self.costs;
-        let (measured_cpu_time, amounts @ [.., syncs]) = cpu_usage(setting, run);
+        let (measured_cpu_time, amounts @ [.., sync_count]) = cpu_usage(setting, run);
         let unit_costs = [step, kilobyte, flush].map(|cost| cost as f64);
         let modelled_cpu_time: f64 = unit_costs.iter().zip(amounts).map(|(cost, amount)| cost * amount).sum();
         let [step, kilobyte, flush] =
             unit_costs.map(|cost| (cost * measured_cpu_time / modelled_cpu_time.max(1.0)) as Time);
 
-        let sync = (sum_over_nodes(run, |node| node.syncing) / syncs.max(1.0)) as Time;
-        let client = (run.did.asking.unwrap_or(0) as f64 / sum_over_nodes(run, |node| node.answers).max(1.0)) as Time;
-        // Nodes report only the mean sync time. Identical syncs would keep them in lockstep, which real nodes never
-        // are.
-        let sync = (0, 2 * sync);
+        let response_count = sum_over_nodes(run, |node| node.answers);
+        let client = (run.did.asking.unwrap_or(0) as f64 / response_count.max(1.0)) as Time;
+
+        // Nodes report only the mean sync time. Use a range around it, because identical syncs would keep the nodes in
+        // lockstep, which real nodes never are.
+        let mean_sync = (sum_over_nodes(run, |node| node.syncing) / sync_count.max(1.0)) as Time;
+        let sync = (0, 2 * mean_sync);
         Self { costs: Costs { step, send: step, kilobyte, wire: 0, sync, written: 0, flush, client }, ..self.clone() }
     }
 
     /// Predicts the mean time between two responses, in nanoseconds.
     fn predicted_interval(&self, contender: &Contender, setting: &Setting) -> f64 {
-        response_interval(&self.predict(contender, &Setting { length: setting.length / 4, ..setting.clone() }, 1))
+        let shortened = Setting { length: setting.length / 4, ..setting.clone() };
+        let seed = 1;
+        response_interval(&self.predict(contender, &shortened, seed))
     }
 
     /// Predicts a run of `contender` on this machine.
@@ -176,6 +183,7 @@ fn fit_costs<const N: usize>(
     runs: &[(&Setting, &Run)],
     usage: impl Fn(&Setting, &Run) -> (f64, [f64; N]),
 ) -> [Time; N] {
+    // Divide each run's amounts by its measured time, so that perfect costs would make every row add up to 1.
     let samples = runs.iter().map(|(setting, run)| usage(setting, run)).filter(|(time, _)| *time > 0.0);
     let rows: Vec<[f64; N]> = samples.map(|(time, amounts)| amounts.map(|amount| amount / time)).collect();
 

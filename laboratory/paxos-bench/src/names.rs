@@ -1,7 +1,8 @@
 //! Produces the names that tables and figures display for curves and points.
 //!
-//! The names in a [`Cell`] are also keys: CSV and JSON files contain them, and claims and baselines use them to find a
-//! point in saved results. They therefore stay the same, and any change of wording is applied here, on the way out.
+//! The names in a [`Cell`] are also keys: CSV and JSON files contain them, and a scenario's expected results and
+//! comparisons with earlier reports use them to find a point. They therefore stay the same, and any change of wording
+//! is applied here, just before display.
 
 use paxos_plot::Chart;
 
@@ -10,7 +11,7 @@ use crate::{Arrivals, Cell, Contender, Flaw, Measured, Results, Setting, window:
 impl Contender {
     /// Returns the [`title`](Self::title) as it should be displayed.
     pub fn display_title(&self) -> String {
-        self.title.split(", ").map(reworded).collect::<Vec<_>>().join(", ")
+        self.title.split(", ").map(display_text).collect::<Vec<_>>().join(", ")
     }
 }
 
@@ -22,7 +23,7 @@ impl Cell {
             let leader_region = part.strip_prefix("leader=").and_then(|location| network.find_region(location));
             match leader_region.filter(|_| network.is_built_in()) {
                 Some(region) => format!("leader={}", network.name_of(region)),
-                None => reworded(part).to_owned(),
+                None => display_text(part).to_owned(),
             }
         };
         name.split(", ").map(display_part).collect::<Vec<_>>().join(", ")
@@ -54,6 +55,7 @@ impl Results {
     /// Formats the position of `cell` as a setting, such as `rate=2000`, since a bare number means nothing away from
     /// its axis.
     fn position_as_setting(&self, cell: &Cell) -> String {
+        // The axis shows a setting if that setting's value equals the position of every point in the panel.
         let is_axis = |value: fn(&Setting) -> f64| {
             self.cells_in_same_panel(cell).all(|other| (value(&other.setting) - other.x).abs() < 1e-9)
         };
@@ -84,8 +86,7 @@ impl Results {
     }
 }
 
-/// Returns the display text for one part of a name.
-fn reworded(part: &str) -> &str {
+fn display_text(part: &str) -> &str {
     REWORDINGS.iter().find(|(key, _)| *key == part).map_or(part, |(_, text)| text)
 }
 

@@ -37,7 +37,7 @@ impl Network {
     /// If `count` is greater than five.
     pub fn five_regions(count: usize) -> Self {
         assert!(count <= 5, "there are only five regions");
-        let one_way = |from: usize, to: usize| ROUND_TRIPS[from][to] * 10 * MICROSECOND / 2;
+        let one_way = |from: usize, to: usize| ROUND_TRIP_TIMES[from][to] * 10 * MICROSECOND / 2;
         Self {
             regions: AWS_REGIONS[..count].iter().map(ToString::to_string).collect(),
             one_way: (0..count).map(|from| (0..count).map(|to| one_way(from, to)).collect()).collect(),
@@ -78,8 +78,8 @@ impl Network {
 
 const AWS_REGIONS: [&str; 5] = ["eu-west-1", "ca-central-1", "us-west-1", "ap-southeast-1", "sa-east-1"];
 
-/// The round trip times between these regions, in hundredths of a millisecond.
-const ROUND_TRIPS: [[Time; 5]; 5] = [
+/// The round-trip times between the `AWS_REGIONS`, in hundredths of a millisecond.
+const ROUND_TRIP_TIMES: [[Time; 5]; 5] = [
     [15, 7_224, 13_590, 17_573, 18_055],
     [7_224, 10, 7_861, 20_597, 12_430],
     [13_590, 7_861, 14, 17_297, 17_316],

@@ -173,7 +173,7 @@ impl Verdict {
             Ok(paxos_judge::Verdict::NotLinearizable(_)) | Err(_) => Some(false),
         };
         if self.linearizable != Some(true) {
-            self.why.push(result.map_or_else(|misuse| misuse.to_string(), |verdict| verdict.to_string()));
+            self.why.push(result.map_or_else(|error| error.to_string(), |verdict| verdict.to_string()));
         }
     }
 }
@@ -200,7 +200,7 @@ pub struct Outcome {
 impl Outcome {
     /// Returns the operations that were due during the measurement.
     pub fn measured_operations(&self) -> impl Iterator<Item = &Operation> {
-        let (from, until) = self.measured;
-        self.operations.iter().filter(move |operation| (from..until).contains(&operation.intended))
+        let (start, end) = self.measured;
+        self.operations.iter().filter(move |operation| (start..end).contains(&operation.intended))
     }
 }

@@ -208,9 +208,15 @@ pub(crate) struct OwnLogStore {
 }
 
 impl OwnLogStore {
-    pub(crate) fn new(start: StartFn, id: NodeId, quorums: Quorums, timing: Timing, store: paxos_kv::Options) -> Self {
+    pub(crate) fn new(
+        start: StartFn,
+        id: NodeId,
+        quorums: Quorums,
+        timing: Timing,
+        options: paxos_kv::Options,
+    ) -> Self {
         let log = ErasedLog { start, id, quorums, timing, records: Vec::new(), step_fn: None };
-        Self { store: Service::new(log, store), was_started: Arc::default() }
+        Self { store: Service::new(log, options), was_started: Arc::default() }
     }
 }
 
@@ -248,7 +254,7 @@ impl Wrapper for OwnLogStore {
     }
 }
 
-/// Only a search of the state space compares nodes, and such a search never runs an [`OwnLog`].
+/// Compares nodes by their records. Only the model checker compares nodes, and it never runs an [`OwnLog`].
 impl PartialEq for OwnLogStore {
     fn eq(&self, other: &Self) -> bool {
         self.store.replica().records == other.store.replica().records

@@ -57,45 +57,53 @@ pub fn placements(
         ..Setting::default()
     };
 
-    // The clients take turns so that no write has to wait for another. The first writes find the leader.
+    // Each client writes once per round, and they take turns so that no write has to wait for another. The writes
+    // during the warm-up find the leader.
     let operation_time = setting.estimated_latency().max(MILLISECOND);
     let client_count = setting.clients.len();
     let round_length = 2 * operation_time * client_count.div_ceil(32) as Time;
     let arrivals = Arrivals::Constant(client_count as f64 * SECOND as f64 / round_length as f64);
+
     setting.workload = Workload { arrivals, clients: client_count, ..Workload::default() };
     setting.timing = setting.scaled_timing(&Setting::default());
     setting.warm_up = 3 * round_length;
     setting.length = 3 * round_length;
     let setting = setting.validated()?;
 
-    let simulate_leader = |(leader, region): (u8, &Region)| {
-        let label = setting.network.regions[*region].clone();
-        let setting = Setting { leader, ..setting.clone() };
-        let cell = Cell { contender, panel: String::new(), series: String::new(), hue: 0, x: 0.0, label, setting };
-        Backend::Simulator.can(&cell)?;
-        let outcome = contender.simulated(&cell.setting, 0);
-        if !outcome.verdict.holds() {
-            return Err(format!(
-                "the run with the leader in {} is void: {}",
-                cell.label,
-                outcome.verdict.why.join("; ")
-            ));
-        }
-
-        let mean_latency_in = |region: &Region| {
-            let operations = outcome.measured_operations().filter(|operation| operation.place == *region);
-            let samples: Vec<Time> = operations.filter_map(|operation| operation.latency()).collect();
-            samples.iter().sum::<Time>() as f64 / samples.len() as f64 / MILLISECOND as f64
-        };
-        let latencies: Vec<f64> = cell.setting.clients.iter().map(mean_latency_in).collect();
-        let mean = latencies.iter().sum::<f64>() / client_count as f64;
-        let slowest = latencies.iter().copied().fold(0.0, f64::max);
-        Ok(Placement { leader: cell.label, mean, slowest, latencies })
-    };
-
-    let mut ranking = (1..).zip(&setting.nodes).map(simulate_leader).collect::<Result<Vec<_>, _>>()?;
+    let simulate = |(leader, region): (u8, &Region)| simulate_placement(contender, &setting, leader, *region);
+    let mut ranking = (1..).zip(&setting.nodes).map(simulate).collect::<Result<Vec<_>, _>>()?;
     ranking.sort_by(|left, right| left.mean.total_cmp(&right.mean).then(left.slowest.total_cmp(&right.slowest)));
     Ok(ranking)
+}
+
+/// Simulates one run in which the node `leader`, located in `leader_region`, leads.
+fn simulate_placement(
+    contender: &'static Contender,
+    setting: &Setting,
+    leader: u8,
+    leader_region: Region,
+) -> Result<Placement, String> {
+    let label = setting.network.regions[leader_region].clone();
+    let setting = Setting { leader, ..setting.clone() };
+    let cell = Cell { contender, panel: String::new(), series: String::new(), hue: 0, x: 0.0, label, setting };
+    Backend::Simulator.can(&cell)?;
+
+    let seed = 0;
+    let outcome = contender.simulated(&cell.setting, seed);
+    if !outcome.verdict.holds() {
+        return Err(format!("the run with the leader in {} is void: {}", cell.label, outcome.verdict.why.join("; ")));
+    }
+
+    let mean_latency_in = |region: &Region| {
+        let operations = outcome.measured_operations().filter(|operation| operation.place == *region);
+        let samples: Vec<Time> = operations.filter_map(|operation| operation.latency()).collect();
+        samples.iter().sum::<Time>() as f64 / samples.len() as f64 / MILLISECOND as f64
+    };
+    let latencies: Vec<f64> = cell.setting.clients.iter().map(mean_latency_in).collect();
+
+    let mean = latencies.iter().sum::<f64>() / latencies.len() as f64;
+    let slowest = latencies.iter().copied().fold(0.0, f64::max);
+    Ok(Placement { leader: cell.label, mean, slowest, latencies })
 }
 
 /// Draws a bar chart of these placements. The figure's command is left empty.

@@ -50,14 +50,14 @@ struct Flags {
 /// Implements `main` for a program that has [its own protocols](Contender::own). It reads a scenario and any changes to
 /// its settings from the command line, and prints the same table as `paxos bench compare`. `command` is the command
 /// that starts your program, and is printed below the figures.
-pub fn compare_with(own: &[&'static Contender], command: &str) -> ExitCode {
-    compare_as_asked(own, command, std::env::args_os().collect(), &mut std::io::stdout())
+pub fn compare_with(own_protocols: &[&'static Contender], command: &str) -> ExitCode {
+    compare_as_asked(own_protocols, command, std::env::args_os().collect(), &mut std::io::stdout())
 }
 
 /// Like [`compare_with`], but lets a test supply the arguments and capture the output.
 #[doc(hidden)]
 pub fn compare_as_asked(
-    own: &[&'static Contender],
+    own_protocols: &[&'static Contender],
     command: &str,
     args: Vec<OsString>,
     out: &mut dyn Write,
@@ -68,49 +68,52 @@ pub fn compare_as_asked(
         ExitCode::from(code)
     };
 
-    let experiment = match flags.run_experiment(own, command) {
+    let experiment = match flags.run_experiment(own_protocols, command) {
         Ok(experiment) => experiment,
-        Err(reason) => return fail(2, &reason),
+        Err(reason) => return fail(EXIT_INVALID_ARGUMENTS, &reason),
     };
 
     let _ = writeln!(out, "{}", flags.format_results(&experiment)); // the other end of a pipe may be closed
     let points = &experiment.results.points;
     let is_valid = points.iter().any(Measured::holds) && !points.iter().any(Measured::is_void);
     match flags.write_report(experiment) {
-        Ok(()) => ExitCode::from(u8::from(!is_valid)),
-        Err(reason) => fail(4, &reason),
+        Ok(()) if is_valid => ExitCode::SUCCESS,
+        Ok(()) => ExitCode::from(EXIT_FAILED_CHECK),
+        Err(reason) => fail(EXIT_REPORT_NOT_WRITTEN, &reason),
     }
 }
 
+const EXIT_FAILED_CHECK: u8 = 1;
+const EXIT_INVALID_ARGUMENTS: u8 = 2;
+const EXIT_REPORT_NOT_WRITTEN: u8 = 4;
+
 impl Flags {
-    fn run_experiment(&self, own: &[&'static Contender], command: &str) -> Result<Experiment, String> {
+    /// Runs the selected scenario in the simulator, with the selected built-in protocols and the program's own.
+    fn run_experiment(&self, own_protocols: &[&'static Contender], command: &str) -> Result<Experiment, String> {
         let unknown_name_error = |name: &str, valid_names: Vec<&str>| {
             format!("invalid name {name:?}: expected one of {}", valid_names.join(", "))
         };
         let scenario_names = || scenarios().iter().map(|scenario| &*scenario.name).collect();
         let scenario = scenario(&self.scenario.to_lowercase())
             .ok_or_else(|| unknown_name_error(&self.scenario, scenario_names()))?;
+
         let protocol_names = || contenders().iter().map(|contender| contender.name).collect();
         let built_in = self
             .protocols
             .iter()
             .map(|name| contender(&name.to_lowercase()).ok_or_else(|| unknown_name_error(name, protocol_names())));
-        let protocols = built_in.chain(own.iter().copied().map(Ok)).collect::<Result<Vec<_>, _>>()?;
+        let protocols = built_in.chain(own_protocols.iter().copied().map(Ok)).collect::<Result<Vec<_>, _>>()?;
 
-        let (effort, seeds) =
-            if self.quick { (Effort::Quick, scenario.seeds.0) } else { (Effort::Full, scenario.seeds.1) };
+        let (quick_runs, full_runs) = scenario.seeds;
+        let (effort, default_runs) = if self.quick { (Effort::Quick, quick_runs) } else { (Effort::Full, full_runs) };
         let default_cells = scenario.cells_of(effort, &protocols);
         let warn = |text| _ = writeln!(std::io::stderr(), "{text}");
         let cells = changed_points((scenario, default_cells), &self.changes, self.schedule.as_deref(), &warn)?;
 
-        // Reconstruct the options, so that the results can show the command that reproduces them.
-        let schedule = self.schedule.as_ref().map(|file| format!(" --schedule {}", file.display()));
-        let changes = self.changes.iter().map(|change| format!(" --set '{change}'"));
-        let options = [self.quick.then(|| " --quick".to_owned()), self.seeds.map(|seeds| format!(" --runs {seeds}"))];
-        let options: String = options.into_iter().flatten().chain(schedule).chain(changes).collect();
-        let options = format!(" --protocols {}{options}", self.protocols.join(","));
-
-        let mut results = Results::new(cells, Backend::Simulator, self.seeds.unwrap_or(seeds), false, &options);
+        let options = self.options_to_reproduce();
+        let run_count = self.seeds.unwrap_or(default_runs);
+        let is_whole_scenario = false;
+        let mut results = Results::new(cells, Backend::Simulator, run_count, is_whole_scenario, &options);
         results.measure(0..results.seeds, &AtomicBool::new(false), &|| {});
         results.try_without_limits(&AtomicBool::new(false));
 
@@ -121,8 +124,20 @@ impl Flags {
         Ok(experiment)
     }
 
+    /// Reconstructs the options, so that the results can show the command that reproduces them.
+    fn options_to_reproduce(&self) -> String {
+        let quick = self.quick.then(|| " --quick".to_owned());
+        let runs = self.seeds.map(|seeds| format!(" --runs {seeds}"));
+        let schedule = self.schedule.as_ref().map(|file| format!(" --schedule {}", file.display()));
+        let changes = self.changes.iter().map(|change| format!(" --set '{change}'"));
+
+        let options: String = [quick, runs, schedule].into_iter().flatten().chain(changes).collect();
+        format!(" --protocols {}{options}", self.protocols.join(","))
+    }
+
     fn format_results(&self, experiment: &Experiment) -> String {
-        if self.json { experiment.to_json(false).to_string() } else { experiment.table(false) }
+        let from_sending = false; // latency counts from when an operation was due
+        if self.json { experiment.to_json(from_sending).to_string() } else { experiment.table(from_sending) }
     }
 
     /// Writes the report to the `--out` directory, if one was given.

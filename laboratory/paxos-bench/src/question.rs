@@ -42,7 +42,8 @@ impl Question {
         let changes: Vec<(String, Vec<String>)> = changes.collect::<Result<_, _>>()?;
 
         for (index, (key, values)) in changes.iter().enumerate() {
-            // `slow-disk` and `slow-node` add a fault, so a user can repeat them for several nodes.
+            // Reject a repeated key, unless it is for different links. `slow-disk` and `slow-node` add a fault, so a
+            // user can also repeat them for several nodes.
             let mut same_key =
                 changes[..index].iter().filter(|(other_key, _)| other_key == key && !key.starts_with("slow-"));
             if let Some((_, earlier)) = same_key.find(|(_, earlier)| !Flaw::have_disjoint_links(key, earlier, values)) {
@@ -73,15 +74,18 @@ impl Question {
         let mut names_are_stale = false;
         for combination in self.combinations() {
             for cell in &cells {
-                let mut unfitted = self.apply_combination(&cell.setting, &combination, &varied_fields)?;
+                let mut overridden = self.apply_combination(&cell.setting, &combination, &varied_fields)?;
                 // The best location depends on the protocol's quorums.
                 if combination.iter().any(|change| change.eq_ignore_ascii_case(&format!("leader={BEST_LEADER}"))) {
-                    unfitted.leader = unfitted.best_leader(cell.contender);
+                    overridden.leader = overridden.best_leader(cell.contender);
                 }
-                let fields = flatten_fields(&unfitted);
-                let cell = Cell { setting: self.fit(unfitted, cell), ..cell.clone() };
+
+                let fields = flatten_fields(&overridden);
+                let cell = Cell { setting: self.adapt_setting(overridden, cell), ..cell.clone() };
                 points.push(OverriddenPoint { cell, fields, combination: combination.clone() });
             }
+
+            // Check all the scenario's points, even those that aren't being measured.
             for Cell { setting, .. } in &all_cells {
                 let overridden = self.apply_combination(setting, &combination, &varied_fields)?;
                 names_are_stale |= changes_varied_field(setting, &overridden, &varied_fields);
@@ -104,7 +108,7 @@ impl Question {
     }
 
     /// Adapts a point's faults, number of clients and run length to its `changed` setting.
-    fn fit(&self, mut changed: Setting, Cell { setting: original, contender, .. }: &Cell) -> Setting {
+    fn adapt_setting(&self, mut changed: Setting, Cell { setting: original, contender, .. }: &Cell) -> Setting {
         let explicit = ExplicitSettings { protocol: Some(contender.protocol), ..self.explicit_settings() };
 
         // A scenario's faults target either its leader or a follower, so they move with the leader. They are at the end
@@ -120,7 +124,7 @@ impl Question {
         }
 
         let sets_client_count = |(key, values): &(String, Vec<String>)| key == "clients" && !values[0].starts_with('[');
-        if !self.changes.iter().any(sets_client_count) && !self.overrides("workload.clients") {
+        if !self.changes.iter().any(sets_client_count) && !self.is_overridden("workload.clients") {
             changed.workload.clients = changed.workload.clients.max(changed.required_clients());
         }
 
@@ -128,16 +132,16 @@ impl Question {
     }
 
     /// Returns whether the user has overridden the setting with this key.
-    fn overrides(&self, wanted_key: &str) -> bool {
-        self.changes.iter().any(|(key, _)| key == wanted_key)
+    fn is_overridden(&self, name: &str) -> bool {
+        self.changes.iter().any(|(key, _)| key == name)
     }
 
     /// Returns whether the user has set the warm-up, the length and the faults explicitly.
     fn explicit_settings(&self) -> ExplicitSettings {
-        let faults = self.overrides("faults") || self.schedule.is_some();
+        let faults = self.is_overridden("faults") || self.schedule.is_some();
         ExplicitSettings {
-            warm_up: self.overrides("warm_up"),
-            length: self.overrides("length"),
+            warm_up: self.is_overridden("warm_up"),
+            length: self.is_overridden("length"),
             faults,
             protocol: None,
         }
@@ -146,10 +150,13 @@ impl Question {
     /// Returns every combination of values, each as a list of overrides such as `batch=16`. The first key varies most
     /// slowly.
     fn combinations(&self) -> Vec<Vec<String>> {
-        self.changes.iter().fold(vec![Vec::new()], |prefixes, (key, values)| {
+        let mut combinations = vec![Vec::new()];
+        for (key, values) in &self.changes {
             let append = |prefix: &Vec<String>, value| [&prefix[..], &[format!("{key}={value}")]].concat();
-            prefixes.iter().flat_map(|prefix| values.iter().map(move |value| append(prefix, value))).collect()
-        })
+            combinations =
+                combinations.iter().flat_map(|prefix| values.iter().map(move |value| append(prefix, value))).collect();
+        }
+        combinations
     }
 
     /// Applies one combination of values to `original`. `varied_fields` are the fields that differ between the
@@ -170,15 +177,19 @@ impl Question {
         let is_applied_last = |key: &str| key.starts_with("timing") || key.starts_with("slow-");
 
         let mut changed = apply(original.clone(), &|key| key == "nodes")?;
+
         // A user who chooses the keys expects all clients to share them, rather than each client getting a private
         // part.
-        changed.workload.private &= !(self.overrides("workload.keys")
-            || self.overrides("workload.zipf") && original.workload.keys > 1
-            || self.overrides("workload.local") && (original.clients.len() > 1 || self.overrides("network")));
+        let user_chose_keys = self.is_overridden("workload.keys")
+            || self.is_overridden("workload.zipf") && original.workload.keys > 1
+            || self.is_overridden("workload.local") && (original.clients.len() > 1 || self.is_overridden("network"));
+        changed.workload.private &= !user_chose_keys;
 
         // Apply the network, which also places the nodes and clients.
         changed = apply(changed, &|key| key == "network")?;
         changed = apply(changed, &|key| key.starts_with("network."))?;
+
+        // Remember the nodes' locations if the network chose them explicitly, then apply `nodes` to the new network.
         let listed_locations =
             combination.iter().filter(|change| key_of(change) == "network").find_map(|change| change.rsplit_once(':'));
         let repeats_location =
@@ -208,25 +219,28 @@ impl Question {
         if changed.client_timeout_for_bandwidth() > original.client_timeout_for_bandwidth() {
             changed.timing.patience = changed.timing.patience.max(changed.client_timeout_for_bandwidth());
         }
+
         changed = apply(changed, &|key| key.starts_with("timing"))?;
-        if !self.overrides("timing.heartbeat") && !self.overrides("timing") {
-            changed.timing.heartbeat =
-                changed.timing.heartbeat.min(original.timing.heartbeat.max(changed.timing.election.0 / 5));
+        if !self.is_overridden("timing.heartbeat") && !self.is_overridden("timing") {
+            let (min_election, _) = changed.timing.election;
+            let max_heartbeat = original.timing.heartbeat.max(min_election / 5);
+            changed.timing.heartbeat = changed.timing.heartbeat.min(max_heartbeat);
         }
 
-        let check =
+        // Apply the schedule, and then the slowdowns, which add to its faults.
+        let validate =
             |setting: Setting| setting.validated().map_err(|reason| format!("{}: {reason}", combination.join(" ")));
-        if let Some((file, lines)) = &self.schedule {
-            changed = check(Setting { faults: Vec::new(), ..changed })?;
+        if let Some((file, text)) = &self.schedule {
+            changed = validate(Setting { faults: Vec::new(), ..changed })?;
             let length = changed.clone().with_scaled_window(original, self.explicit_settings()).length;
-            let with_faults = Setting { length, ..changed.clone() }.failing(lines);
+            let with_faults = Setting { length, ..changed.clone() }.failing(text);
             changed.faults = with_faults.map_err(|error| format!("{file}: {error}"))?.faults;
             // Without this error, a run without faults would look like a cluster that survives them.
             if changed.faults.is_empty() {
                 return Err(format!("{file} contains no faults: expected lines such as `500ms crash-leader`"));
             }
         }
-        check(apply(changed, &|key| key.starts_with("slow-"))?)
+        validate(apply(changed, &|key| key.starts_with("slow-"))?)
     }
 }
 

@@ -240,8 +240,10 @@ impl RealRunner<'_> {
     /// Returns the node that claims to lead in the highest ballot.
     fn find_leader(&mut self) -> Option<NodeId> {
         self.collect_statuses(|statuses| statuses.len());
-        let leadership_claim =
-            |(node, status): (&NodeId, &Option<Status>)| Some((status.filter(|status| status.leads)?.ballot, *node));
+        let leadership_claim = |(node, status): (&NodeId, &Option<Status>)| {
+            let leader_status = status.filter(|status| status.leads)?;
+            Some((leader_status.ballot, *node))
+        };
         self.statuses.iter().filter_map(leadership_claim).max().map(|(_, node)| node)
     }
 
@@ -361,6 +363,7 @@ impl Runner for RealRunner<'_> {
         // If the clients finished all their operations before the measurement was due to start, count the work of the
         // whole run.
         let baseline = baseline_reader.map_or_else(|| Ok(vec![NO_WORK; self.nodes.len()]), join)?;
+
         let measured_work = |((after, before), node): ((Traffic, Traffic), NodeId)| Traffic {
             answers: response_counts.get(&node).copied().unwrap_or(0),
             // A process's CPU time can decrease, because it excludes threads that have exited.
@@ -377,12 +380,12 @@ impl Runner for RealRunner<'_> {
             check_interrupted(self.stop)?;
             self.collect_statuses(|statuses| statuses.values().flatten().count());
 
-            let running = self.statuses.iter().filter_map(|(node, status)| Some((node, status.as_ref()?)));
-            let with_log = running.clone().filter(|(_, status)| status.applied > Slot(0));
-            if running.count() == self.nodes.len() && with_log.clone().next().is_none() {
+            let running_nodes = self.statuses.iter().filter_map(|(node, status)| Some((node, status.as_ref()?)));
+            let nodes_with_log = running_nodes.clone().filter(|(_, status)| status.applied > Slot(0));
+            if running_nodes.count() == self.nodes.len() && nodes_with_log.clone().next().is_none() {
                 return Ok(()); // registers have no log to compare
             }
-            compare_digests(with_log, verdict);
+            compare_digests(nodes_with_log, verdict);
         }
         Ok(())
     }
@@ -393,19 +396,20 @@ impl Runner for RealRunner<'_> {
 }
 
 /// Applies `combine` to each pair of corresponding counters. The result's response count is zero.
-fn combine_counters(one: &Traffic, other: &Traffic, combine: fn(u64, u64) -> u64) -> Traffic {
-    let sent = |phase: &String| {
-        let [one, other] = [one, other].map(|work| work.sent.get(phase).copied().unwrap_or_default());
-        (phase.clone(), (combine(one.0, other.0), combine(one.1, other.1)))
+fn combine_counters(left: &Traffic, right: &Traffic, combine: fn(u64, u64) -> u64) -> Traffic {
+    let combine_phase = |phase: &String| {
+        let [(left_messages, left_bytes), (right_messages, right_bytes)] =
+            [left, right].map(|work| work.sent.get(phase).copied().unwrap_or_default());
+        (phase.clone(), (combine(left_messages, right_messages), combine(left_bytes, right_bytes)))
     };
 
     Traffic {
-        sent: one.sent.keys().chain(other.sent.keys()).map(sent).collect(),
+        sent: left.sent.keys().chain(right.sent.keys()).map(combine_phase).collect(),
         answers: 0,
-        syncs: combine(one.syncs, other.syncs),
-        syncing: combine(one.syncing, other.syncing),
-        written: combine(one.written, other.written),
-        busy: one.busy.zip(other.busy).map(|(one, other)| combine(one, other)),
+        syncs: combine(left.syncs, right.syncs),
+        syncing: combine(left.syncing, right.syncing),
+        written: combine(left.written, right.written),
+        busy: left.busy.zip(right.busy).map(|(left_time, right_time)| combine(left_time, right_time)),
     }
 }
 

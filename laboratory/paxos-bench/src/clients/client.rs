@@ -14,6 +14,7 @@ pub(super) struct Client {
     /// The client's region, as an index into the list of regions that have clients.
     pub(super) region_index: usize,
     pub(super) session: Option<SessionId>,
+    /// The sequence number of the session's next command.
     pub(super) sequence: u64,
     /// The node that receives the client's requests. It starts as the nearest node, or the one that the workload
     /// specifies, and changes when a node redirects a request, rejects it or doesn't respond.
@@ -21,11 +22,9 @@ pub(super) struct Client {
     /// The node that receives stale reads. It starts out the same as `target`, and changes only if it doesn't respond.
     stale_read_target: NodeId,
     initial_target: NodeId,
-    /// How often the client has left `initial_target` since that node last responded, and when it may try the node
-    /// again.
-    backoff: (u32, Time),
+    backoff: Backoff,
     pub(super) pending: Option<PendingRequest>,
-    /// Counts the attempts for all requests, so that each attempt has its own token.
+    /// Counts the attempts for all requests, so that each attempt has its own *token*, which its response carries.
     last_attempt: u64,
     /// The number of the pending request's first attempt.
     first_attempt: u64,
@@ -33,6 +32,18 @@ pub(super) struct Client {
     pub(super) redirected: bool,
     /// The keys that the client still has to read at the end of the run.
     pub(super) final_reads: Vec<String>,
+}
+
+/// Tracks when a client that has left its initial target may try that node again.
+#[derive(Clone, Debug)]
+struct Backoff {
+    /// How often the client has left the node since it last responded.
+    failures: u32,
+    retry_at: Time,
+}
+
+impl Backoff {
+    const NONE: Self = Self { failures: 0, retry_at: 0 };
 }
 
 /// A request that is waiting for its response.
@@ -53,7 +64,7 @@ impl Client {
             target,
             stale_read_target: target,
             initial_target: target,
-            backoff: (0, 0),
+            backoff: Backoff::NONE,
             pending: None,
             last_attempt: 0,
             first_attempt: 0,
@@ -75,9 +86,9 @@ impl Client {
     pub(super) fn switch_to_next_node(&mut self, node_count: u8, now: Time, timeout: Time) {
         if self.target == self.initial_target {
             // Back off exponentially, because each attempt to reach a dead machine costs a full timeout.
-            let (failures, _) = self.backoff;
-            let delay = timeout.saturating_mul(1 << failures.min(16));
-            self.backoff = (failures + 1, now.saturating_add(delay));
+            let failures = self.backoff.failures;
+            let delay = timeout.saturating_mul(1 << failures.min(MAX_BACKOFF_DOUBLINGS));
+            self.backoff = Backoff { failures: failures + 1, retry_at: now.saturating_add(delay) };
         }
 
         let target = self.current_target();
@@ -87,10 +98,9 @@ impl Client {
     /// Switches back to the initial target once the backoff has expired. Call this between requests if the protocol
     /// lets every node serve clients.
     pub(super) fn return_to_initial_target(&mut self, now: Time) {
-        let (_, retry_at) = self.backoff;
         if self.target == self.initial_target {
-            self.backoff = (0, 0);
-        } else if now >= retry_at {
+            self.backoff = Backoff::NONE;
+        } else if now >= self.backoff.retry_at {
             self.target = self.initial_target;
         }
     }
@@ -105,17 +115,18 @@ impl Client {
     pub(super) fn next_attempt(&mut self, index: usize) -> Option<(u64, Ask)> {
         let request = self.pending.as_ref()?.request.clone();
         self.last_attempt += 1;
-        Some(((index as u64) << ATTEMPT_BITS | self.last_attempt, request))
+        let token = (index as u64) << ATTEMPT_BITS | self.last_attempt;
+        Some((token, request))
     }
 
     /// Whether `token` belongs to the latest attempt of the pending request.
     pub(super) const fn is_latest_attempt(&self, token: u64) -> bool {
-        self.pending.is_some() && token % (1 << ATTEMPT_BITS) == self.last_attempt
+        self.pending.is_some() && attempt_number(token) == self.last_attempt
     }
 
     /// Whether `token` belongs to any attempt of the pending request.
     pub(super) const fn is_for_pending_request(&self, token: u64) -> bool {
-        self.pending.is_some() && token % (1 << ATTEMPT_BITS) >= self.first_attempt
+        self.pending.is_some() && attempt_number(token) >= self.first_attempt
     }
 }
 
@@ -124,5 +135,10 @@ pub(super) const fn client_index(token: u64) -> usize {
     (token >> ATTEMPT_BITS) as usize
 }
 
+const fn attempt_number(token: u64) -> u64 {
+    token % (1 << ATTEMPT_BITS)
+}
+
 /// The number of low bits in a token that hold the attempt number. The high bits hold the client's index.
 const ATTEMPT_BITS: u32 = 44;
+const MAX_BACKOFF_DOUBLINGS: u32 = 16;

@@ -12,12 +12,12 @@ impl Clients {
     /// Stops the workload. Operations that are already due still start, however late, because otherwise the slowest
     /// operations would be missing from every percentile.
     pub(crate) const fn stop_workload(&mut self) {
-        self.stopped = true;
+        self.is_stopped = true;
     }
 
     /// Resumes the stopped workload. Call this when no request is in flight.
     pub(crate) fn resume_workload(&mut self) {
-        self.stopped = false;
+        self.is_stopped = false;
         if let Arrivals::Counted(limit) = &mut self.setting.workload.arrivals {
             *limit += self.operations.len() as u64;
         }
@@ -36,7 +36,8 @@ impl Clients {
         self.drop_backlog();
 
         for client in 0..self.clients.len() {
-            if self.clients[client].pending.take_if(|pending| pending.operation.is_some()).is_some() {
+            let abandoned = self.clients[client].pending.take_if(|pending| pending.operation.is_some());
+            if abandoned.is_some() {
                 self.clients[client].id = self.next_client_id();
             }
         }
@@ -67,19 +68,20 @@ impl Clients {
     /// Returns the client history for the linearizability checker. Stale reads are left out, and an operation without a
     /// response has an unknown outcome.
     pub(crate) fn history(&self) -> Vec<Call> {
-        let checked = self.operations.iter().enumerate().filter(|(_, operation)| !operation.stale);
-        checked.map(|(number, operation)| to_call(number, operation)).collect()
+        let checked_operations = self.operations.iter().enumerate().filter(|(_, operation)| !operation.stale);
+        checked_operations.map(|(number, operation)| to_call(number, operation)).collect()
     }
 }
 
 /// Converts an operation to an entry in the history. A write's value is represented by the operation's `number`.
 fn to_call(number: usize, operation: &Operation) -> Call {
-    let Operation { client, key, reads, sent, answered, found, .. } = operation;
-    let action = if *reads {
-        Action::Get { result: found.flatten().map(|number| number.to_string()) }
+    let Operation { client, key, reads: is_read, sent: sent_at, answered: responded_at, found, .. } = operation;
+    let action = if *is_read {
+        Action::Get { result: found.flatten().map(|write_number| write_number.to_string()) }
     } else {
         Action::put(number.to_string())
     };
-    let end = answered.map_or(End::Unknown, End::Returned);
-    Call { client: *client, key: key.clone(), action, invoke: *sent, end }
+
+    let end = responded_at.map_or(End::Unknown, End::Returned);
+    Call { client: *client, key: key.clone(), action, invoke: *sent_at, end }
 }

@@ -33,9 +33,12 @@ impl KeySampler {
     /// Picks the key for a client's next operation. `conflict` percent of the operations use `k0`, which all regions
     /// share.
     pub(super) fn sample(&self, client: usize, region_index: usize, rng: &mut ChaCha8Rng) -> String {
-        let Workload { conflict, local, private, .. } = self.workload;
+        let Workload { conflict, local: has_region_keys, private: has_client_keys, .. } = self.workload;
         let uses_shared_key = conflict > 0.0 && rng.random_bool(conflict / 100.0);
-        let offset = self.keys_per_client * if private { client } else { region_index * usize::from(local) };
+
+        // The other keys form consecutive ranges: one per client, one per region, or a single one for everyone.
+        let range_index = if has_client_keys { client } else { region_index * usize::from(has_region_keys) };
+        let offset = self.keys_per_client * range_index;
 
         let key_number = match &self.zipf_distribution {
             _ if uses_shared_key => 0,
@@ -58,9 +61,8 @@ mod tests {
         // The first key gets 1 / H(100) of all uses, or about a fifth, where H(100) = 1 + 1/2 + … + 1/100.
         let zipf = Workload { zipf: 0.99, keys: 100, ..Workload::default() };
 
-        for (workload, key, expected) in
-            [(conflict, "k0", 2_300..2_700), (zipf.clone(), "k1", 1_700..2_200), (zipf, "k100", 0..100)]
-        {
+        let cases = [(conflict, "k0", 2_300..2_700), (zipf.clone(), "k1", 1_700..2_200), (zipf, "k100", 0..100)];
+        for (workload, key, expected) in cases {
             let sampler = KeySampler::new(&workload);
             let mut rng = ChaCha8Rng::seed_from_u64(1);
             let uses = (0..10_000).filter(|_| sampler.sample(0, 0, &mut rng) == key).count();

@@ -40,9 +40,9 @@ impl Process for EarlyRaft {
         // Intercept any pre-vote request, and pretend that all its recipients have granted it immediately.
         let pre_vote_index = out.sends.iter().position(|sent| matches!(sent.message, Message::PreVote { .. }));
         let pre_vote = pre_vote_index.map(|index| out.sends.remove(index));
-        if let Some(Outgoing { to, message: Message::PreVote { round, .. } }) = pre_vote {
+        if let Some(Outgoing { to: recipients, message: Message::PreVote { round, .. } }) = pre_vote {
             let message = Message::Willing { round, term: self.0.term() };
-            for from in to {
+            for from in recipients {
                 self.0.step(Event::Receive { from, message: message.clone() }, out);
             }
         }

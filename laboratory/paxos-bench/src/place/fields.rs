@@ -1,5 +1,5 @@
-//! Splits a file of round-trip times into rows of fields. The text may have been typed by hand, exported from a
-//! spreadsheet or copied from a web page.
+//! Splits a file of round-trip times into rows of fields, and classifies each field as a name, a time or a blank. The
+//! text may have been typed by hand, exported from a spreadsheet or copied from a web page.
 
 use crate::{MILLISECOND, SECOND, Time, units::time_unit};
 
@@ -17,32 +17,44 @@ pub(super) fn parse_rows(text: &str) -> Result<Vec<Row>, String> {
     // Use the first separator that occurs in at least half of the lines.
     let lines = data_lines(text);
     let is_common = |separator: &u8| {
-        2 * lines.iter().filter(|(_, line)| contains_separator(line, (*separator).into())).count() >= lines.len()
+        let line_count = lines.iter().filter(|(_, line)| contains_separator(line, (*separator).into())).count();
+        2 * line_count >= lines.len()
     };
     let separator = [b';', b'|', b'\t', b','].into_iter().find(is_common).unwrap_or(b' ');
+
     let parse_row = |(line_number, line): &(usize, String)| {
-        Ok((*line_number, split_fields(line, separator).map_err(|error| format!("line {line_number}: {error}"))?))
+        let fields = split_fields(line, separator).map_err(|error| format!("line {line_number}: {error}"))?;
+        Ok((*line_number, fields))
     };
     let mut rows = lines.iter().map(parse_row).collect::<Result<Vec<Row>, String>>()?;
     rows.retain(|(_, fields)| !fields.is_empty());
 
-    let count_filled = |(_, fields): &Row| fields.iter().filter(|field| !field.is_empty()).count();
-    let mut title_rows = rows.iter().take_while(|row| count_filled(row) < 2).count();
+    drop_titles(&mut rows);
+    drop_empty_left_columns(&mut rows);
+    Ok(rows)
+}
+
+/// Removes the leading rows with fewer than two filled fields, provided that a header follows them.
+fn drop_titles(rows: &mut Vec<Row>) {
+    let count_filled = |fields: &[String]| fields.iter().filter(|field| !field.is_empty()).count();
+    let mut title_count = rows.iter().take_while(|(_, fields)| count_filled(fields) < 2).count();
+
     // A row above the names may group them, for example by continent. Treat it as another title.
-    if let [groups, names, ..] = &rows[title_rows..] {
-        title_rows +=
-            usize::from(is_header(&groups.1) && is_header(&names.1) && count_filled(groups) + 1 < names.1.len());
-    }
-    if rows.get(title_rows).is_some_and(|(_, fields)| is_header(fields)) {
-        rows.drain(..title_rows);
+    if let [(_, groups), (_, names), ..] = &rows[title_count..] {
+        title_count += usize::from(is_header(groups) && is_header(names) && count_filled(groups) + 1 < names.len());
     }
 
+    if rows.get(title_count).is_some_and(|(_, fields)| is_header(fields)) {
+        rows.drain(..title_count);
+    }
+}
+
+fn drop_empty_left_columns(rows: &mut [Row]) {
     let leading_blanks = |(_, fields): &Row| fields.iter().take_while(|field| field.is_empty()).count();
     let empty_columns = rows.iter().map(leading_blanks).min().unwrap_or(0);
-    for (_, fields) in &mut rows {
+    for (_, fields) in rows {
         fields.drain(..empty_columns);
     }
-    Ok(rows)
 }
 
 /// Returns whether a row looks like a header, which has names rather than numbers after its first field.
@@ -121,18 +133,19 @@ pub(super) fn parse_unit(word: &str) -> Option<Time> {
 /// Returns the numbered lines that contain data, skipping comments, horizontal rules and the prose around Markdown
 /// tables.
 fn data_lines(text: &str) -> Vec<(usize, String)> {
+    // Remove the byte order mark and normalise the line endings.
     let text = text.trim_start_matches('\u{feff}').replace("\r\r\n", "\n").replace("\r\n", "\n");
     let all_lines = || text.split(['\n', '\r']);
 
-    let is_rule = |line: &str| line.chars().all(|letter| "-+|:=,;\" \t".contains(letter));
-    let is_markdown = all_lines().any(|line| is_rule(line) && line.contains('|') && line.contains('-'));
+    let is_horizontal_rule = |line: &str| line.chars().all(|letter| "-+|:=,;\" \t".contains(letter));
+    let is_markdown = all_lines().any(|line| is_horizontal_rule(line) && line.contains('|') && line.contains('-'));
     // `#` may also be the heading of a column that numbers the rows.
     let is_index_heading =
-        |line: &str| line.strip_prefix("#,").or(line.strip_prefix("#;")).is_some_and(|rest| !is_rule(rest));
+        |line: &str| line.strip_prefix("#,").or(line.strip_prefix("#;")).is_some_and(|rest| !is_horizontal_rule(rest));
     let is_comment = |line: &str| {
         ["#", "sep=", "```"].iter().any(|prefix| line.trim_start().starts_with(prefix)) && !is_index_heading(line)
     };
-    let has_data = |line: &str| !is_rule(line) && !is_comment(line) && (!is_markdown || line.contains('|'));
+    let has_data = |line: &str| !is_horizontal_rule(line) && !is_comment(line) && (!is_markdown || line.contains('|'));
 
     let mut lines: Vec<(usize, String)> = Vec::new();
     for (line_number, line) in (1..).zip(all_lines()).filter(|(_, line)| has_data(line)) {
@@ -150,6 +163,7 @@ fn data_lines(text: &str) -> Vec<(usize, String)> {
 
 /// Returns whether `separator` separates fields in this line. It doesn't count inside quotes or as a decimal comma.
 fn contains_separator(line: &str, separator: char) -> bool {
+    // After splitting at the quotes, every other part is outside them.
     let mut words = line.split('"').step_by(2).flat_map(|unquoted| unquoted.split(' '));
     let is_decimal = |word: &str| {
         separator == ',' && word != line.trim() && word.split(',').all(|part| parse_millis(part).is_some())
@@ -183,7 +197,8 @@ pub(crate) fn split_fields(line: &str, separator: u8) -> csv::Result<Vec<String>
         fields.retain(|field| field != "ms");
     }
 
-    fields.truncate(fields.iter().rposition(|field| !field.is_empty()).map_or(0, |last| last + 1));
+    let len_without_trailing_blanks = fields.iter().rposition(|field| !field.is_empty()).map_or(0, |last| last + 1);
+    fields.truncate(len_without_trailing_blanks);
     Ok(fields)
 }
 
@@ -194,7 +209,9 @@ fn without_markup(field: &str) -> String {
     let text = delimiters.iter().fold(field.trim(), |text, (open, close)| {
         text.strip_prefix(open).and_then(|rest| rest.strip_suffix(close)).unwrap_or(text)
     });
-    text.strip_prefix('[').and_then(|link| link.split_once("](")).map_or(text, |(text, _)| text).trim().to_owned()
+
+    let link = text.strip_prefix('[').and_then(|link| link.split_once("]("));
+    link.map_or(text, |(link_text, _)| link_text).trim().to_owned()
 }
 
 /// The message that follows a [`spreadsheet_error`].

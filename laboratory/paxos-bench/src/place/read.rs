@@ -59,12 +59,14 @@ impl RoundTrips {
 
         columns::drop_index(&mut rows);
         let column_note = columns::select_time_column(&mut rows)?;
-        let first_row = &rows[0].1;
+        let (_, first_row) = &rows[0];
         let pairs = as_pair_list(&rows);
 
         let mut scale = Scale::detect(time_heading(&rows, pairs.is_some()), &rows, text);
+
         let has_small_unit = scale.unit.is_some_and(|unit| unit < MILLISECOND);
-        reject_ambiguous_thousands(&rows, ',', if has_small_unit { 3 } else { 2 })?;
+        let max_leading_digits = if has_small_unit { 3 } else { 2 };
+        reject_ambiguous_thousands(&rows, ',', max_leading_digits)?;
         // A spreadsheet that separates fields with semicolons uses points as thousands separators.
         if has_small_unit && text.contains(';') {
             reject_ambiguous_thousands(&rows, '.', 3)?;
@@ -82,21 +84,13 @@ impl RoundTrips {
             round_trips.has_similar_names = is_header(first_row) && contains_similar_names(first_row)
                 || contains_similar_names(&first_fields(&rows));
             // Azure splits its columns across many tables, which all have the same word in the top-left corner.
-            let mut tables = rows.chunk_by(|_, (_, next)| !(is_header(next) && next[0] == first_row[0]));
-            tables.try_for_each(|table| round_trips.add_table(table))?;
+            let tables = rows.chunk_by(|_, (_, next)| !(is_header(next) && next[0] == first_row[0]));
+            for table in tables {
+                round_trips.add_table(table)?;
+            }
         }
 
-        let mut times: Vec<f64> =
-            round_trips.times.values().flatten().map(|(time, _)| *time).filter(|time| *time > 0.0).collect();
-        times.sort_by(f64::total_cmp);
-        if let Some(median) = times
-            .get(times.len() / 2)
-            .filter(|median| **median > MAX_TYPICAL_ROUND_TRIP_MS && round_trips.scale.unit.is_none())
-        {
-            round_trips
-                .notes
-                .push(format!("the median round trip is {median} ms, which is unusually long. {UNIT_HELP}"));
-        }
+        round_trips.note_if_unusually_long();
 
         if round_trips.locations.len() < 2 {
             Err(format!("expected at least two locations\nhelp: {FORMAT_HELP}"))
@@ -105,15 +99,25 @@ impl RoundTrips {
         }
     }
 
+    /// Adds a note if the file specifies no unit and its median time seems too long to be in milliseconds.
+    fn note_if_unusually_long(&mut self) {
+        let valid_times = self.times.values().flatten().map(|(time, _)| *time);
+        let mut times: Vec<f64> = valid_times.filter(|time| *time > 0.0).collect();
+        times.sort_by(f64::total_cmp);
+
+        let Some(&median) = times.get(times.len() / 2) else { return };
+        if median > MAX_TYPICAL_ROUND_TRIP_MS && self.scale.unit.is_none() {
+            self.notes.push(format!("the median round trip is {median} ms, which is unusually long. {UNIT_HELP}"));
+        }
+    }
+
     /// Finds the location with this name, or the only one whose name contains it as a region code, such as `eu-west-1`.
     pub(super) fn find(&self, name: &str) -> Option<usize> {
         let is_code = |word: &str| word.contains('-') && word.eq_ignore_ascii_case(name.trim());
         let mut code_matches =
             (0..self.locations.len()).filter(|index| self.locations[*index].name.split([' ', '(', ')']).any(is_code));
-        self.index_by_name
-            .get(&self.normalise(name))
-            .copied()
-            .or_else(|| code_matches.next().filter(|_| code_matches.next().is_none()))
+        let name_match = self.index_by_name.get(&self.normalise(name)).copied();
+        name_match.or_else(|| code_matches.next().filter(|_| code_matches.next().is_none()))
     }
 
     /// Describes a pair of locations for use in a message.
@@ -143,14 +147,12 @@ impl RoundTrips {
         }
 
         let parsed = self.scale.parse_round_trip(field).filter(|time| (0.0..=MAX_ROUND_TRIP_MS).contains(time));
+        let may_be_microseconds =
+            self.scale.unit.is_none() && parse_millis(field).is_some_and(|time| time > MAX_ROUND_TRIP_MS);
         let entry = match (parsed, earlier_entry) {
-            (None, _)
-                if self.scale.unit.is_none() && parse_millis(field).is_some_and(|time| time > MAX_ROUND_TRIP_MS) =>
-            {
-                Err(format!(
-                    "line {line}: invalid time {field:?}: expected at most {MAX_ROUND_TRIP_MS} ms. {UNIT_HELP}"
-                ))
-            }
+            (None, _) if may_be_microseconds => Err(format!(
+                "line {line}: invalid time {field:?}: expected at most {MAX_ROUND_TRIP_MS} ms. {UNIT_HELP}"
+            )),
             (None, _) => {
                 Err(format!("line {line}: invalid time {field:?}: expected 0 to {MAX_ROUND_TRIP_MS} milliseconds"))
             }
@@ -165,16 +167,14 @@ impl RoundTrips {
 
     /// Records the locations and times of a table that has one row per location.
     fn add_table(&mut self, rows: &[Row]) -> Result<(), String> {
-        let (header, rows) = if is_header(&rows[0].1) { (Some(&rows[0].1), &rows[1..]) } else { (None, rows) };
+        let (_, first_row) = &rows[0];
+        let (header, rows) = if is_header(first_row) { (Some(first_row), &rows[1..]) } else { (None, rows) };
         let row_names = first_fields(rows);
         let has_row_names = row_names.iter().any(|name| is_name(name));
+        let is_row_name = |field: &str| row_names.iter().any(|name| self.normalise(name) == self.normalise(field));
         let column_names = match header {
             // The top-left field is empty or a word such as "from".
-            Some(header)
-                if has_row_names && row_names.iter().all(|name| self.normalise(name) != self.normalise(&header[0])) =>
-            {
-                &header[1..]
-            }
+            Some(header) if has_row_names && !is_row_name(&header[0]) => &header[1..],
             Some(header) => header,
             None if has_row_names => &row_names,
             None => return Err(format!("the locations have no names\nhelp: {FORMAT_HELP}")),
@@ -188,7 +188,7 @@ impl RoundTrips {
             }
             // Without a header, only the length of the rows shows which columns exist.
             self.locations[location].has_column |=
-                header.is_some() || rows.iter().any(|row| columns.len() + 1 < row.1.len());
+                header.is_some() || rows.iter().any(|(_, fields)| fields.len() > columns.len() + 1);
             columns.push(location);
         }
 
@@ -199,6 +199,7 @@ impl RoundTrips {
                 Some(location) => (*location, &fields[..]),
                 None => return Err(format!("line {line}: there are more rows than locations")),
             };
+
             let time_count = times.len();
             let column_count = columns.len();
             if time_count > column_count {
@@ -225,6 +226,7 @@ fn as_pair_list(rows: &[Row]) -> Option<Vec<&Row>> {
     let pairs: Vec<&Row> = rows.iter().skip(has_header.into()).filter(|(_, fields)| !is_total_row(fields)).collect();
 
     let is_pair = |(_, fields): &&Row| {
+        // A row that starts with one of the column names belongs to a table.
         let is_table_row =
             has_header && first_row[1..].contains(&fields[0]) && !first_row[1].eq_ignore_ascii_case("to");
         matches!(&fields[..], [from, to] | [from, to, _] if can_be_name(from) && can_be_name(to) && !is_table_row)
@@ -234,7 +236,7 @@ fn as_pair_list(rows: &[Row]) -> Option<Vec<&Row>> {
 
 /// Returns the header field that describes the times, or an empty string if there is none.
 fn time_heading(rows: &[Row], is_pair_list: bool) -> &str {
-    let first_row = &rows[0].1;
+    let (_, first_row) = &rows[0];
     let row_names = first_fields(&rows[1..]);
     let has_corner = row_names.iter().any(|name| is_name(name))
         && row_names.iter().all(|name| loose_key(name) != loose_key(&first_row[0]));
@@ -246,20 +248,21 @@ fn time_heading(rows: &[Row], is_pair_list: bool) -> &str {
 }
 
 /// Rejects a file if `mark` could be a thousands separator in every number that contains it, that is, if it always has
-/// at most `max_digits` digits before it and three after it.
-fn reject_ambiguous_thousands(rows: &[Row], mark: char, max_digits: usize) -> Result<(), String> {
+/// at most `max_leading_digits` digits before it and three after it.
+fn reject_ambiguous_thousands(rows: &[Row], mark: char, max_leading_digits: usize) -> Result<(), String> {
     let fields = rows.iter().flat_map(|(line, fields)| fields.iter().map(move |field| (line, field)));
     let mut numbers_with_mark = fields.filter(|(_, field)| field.contains(mark) && parse_millis(field).is_some());
     let may_be_thousands = |(_, field): (_, &String)| {
         let (before_mark, after_mark) = field.split_once(mark).unwrap_or_default();
-        before_mark.len() <= max_digits
+        before_mark.len() <= max_leading_digits
             && before_mark != "0"
             && after_mark.bytes().take_while(u8::is_ascii_digit).count() == 3
     };
-    let Some((line, field)) = numbers_with_mark.clone().next().filter(|_| numbers_with_mark.all(may_be_thousands))
-    else {
+
+    let Some((line, field)) = numbers_with_mark.clone().next() else { return Ok(()) };
+    if !numbers_with_mark.all(may_be_thousands) {
         return Ok(());
-    };
+    }
 
     let [as_thousands, as_decimal] = ["", "."].map(|replacement| field.replace(mark, replacement));
     let padding = if mark == '.' { "0" } else { "" };

@@ -21,19 +21,17 @@ impl Scale {
     /// Whatever it leaves open is taken from the titles and comments in `text`. If those contradict each other, the
     /// times are read as round trips in milliseconds.
     pub(super) fn detect(label: &str, rows: &[Row], text: &str) -> Self {
-        // Collect all the text outside the rows of numbers, with its line numbers.
-        let mut prose = Vec::new();
-        for (line_number, line) in paxos_text::lines(text) {
-            match rows.binary_search_by_key(&line_number, |(row_line, _)| *row_line).map(|index| &rows[index].1) {
-                Ok(fields) if fields.iter().any(|field| parse_millis(field).is_some()) => {}
-                Ok(fields) => prose.extend(fields.iter().map(|field| (line_number, field.as_str()))),
-                Err(_) => prose.push((line_number, line)),
-            }
-        }
+        let prose = collect_prose(rows, text);
 
-        let label_unit = mentioned_units(label, true).first().map(|unit| (rows[0].0, *unit));
+        // The label decides the unit. Otherwise, all mentions of a unit must agree.
+        let is_label = true;
+        let label_unit = mentioned_units(label, is_label).first().map(|unit| {
+            let (header_line, _) = rows[0];
+            (header_line, *unit)
+        });
         let units_in_line = |&(line_number, line): &(usize, &str)| {
-            mentioned_units(line, false).into_iter().map(move |unit| (line_number, unit))
+            let is_label = false;
+            mentioned_units(line, is_label).into_iter().map(move |unit| (line_number, unit))
         };
         let mentions: Vec<(usize, Time)> = label_unit.into_iter().chain(prose.iter().flat_map(units_in_line)).collect();
         let unanimous_unit = mentions.first().filter(|(_, first)| mentions.iter().all(|(_, unit)| unit == first));
@@ -46,6 +44,7 @@ impl Scale {
         let other_unit_line =
             mentions.iter().find(|(_, unit)| *unit != MILLISECOND).map(|(line_number, _)| *line_number);
         let kind = if is_one_way { "one-way delays" } else { "round trips" };
+        // Each of these units is 1,000 times the previous one.
         let unit_name = ["ns", "µs", "ms", "s"][unit.unwrap_or(MILLISECOND).ilog10() as usize / 3];
         let note = one_way_line.or(other_unit_line).map(|line_number| {
             format!(
@@ -58,8 +57,26 @@ impl Scale {
 
     /// Converts a field to a round-trip time in milliseconds.
     pub(super) fn parse_round_trip(&self, field: &str) -> Option<f64> {
-        Some(parse_millis_with_unit(field, self.unit.unwrap_or(MILLISECOND))? * if self.is_one_way { 2.0 } else { 1.0 })
+        let millis = parse_millis_with_unit(field, self.unit.unwrap_or(MILLISECOND))?;
+        Some(if self.is_one_way { millis * 2.0 } else { millis })
     }
+}
+
+/// Returns all the text outside the rows of numbers, with its line numbers.
+fn collect_prose<'a>(rows: &'a [Row], text: &'a str) -> Vec<(usize, &'a str)> {
+    let mut prose = Vec::new();
+    for (line_number, line) in paxos_text::lines(text) {
+        let Ok(index) = rows.binary_search_by_key(&line_number, |(row_line, _)| *row_line) else {
+            prose.push((line_number, line));
+            continue;
+        };
+
+        let (_, fields) = &rows[index];
+        if fields.iter().all(|field| parse_millis(field).is_none()) {
+            prose.extend(fields.iter().map(|field| (line_number, field.as_str())));
+        }
+    }
+    prose
 }
 
 pub(super) fn mentions_one_way(text: &str) -> bool {
@@ -72,8 +89,8 @@ fn mentions_round_trip(text: &str) -> bool {
 
 /// Returns whether `text` contains one of the phrases as whole words, ignoring case and punctuation.
 fn contains_phrase(text: &str, phrases: &[&str]) -> bool {
-    let text =
-        format!(" {} ", split_camel_case(text).to_lowercase().replace(|letter: char| !letter.is_alphanumeric(), " "));
+    let words = split_camel_case(text).to_lowercase().replace(|letter: char| !letter.is_alphanumeric(), " ");
+    let text = format!(" {words} ");
     phrases.iter().any(|phrase| text.contains(&format!(" {phrase} ")))
 }
 
@@ -102,14 +119,17 @@ fn mentioned_units(text: &str, is_label: bool) -> Vec<Time> {
     // In `Region(s)`, the brackets mark a plural rather than seconds.
     let is_plural =
         |word: &str| word.strip_suffix("(s)").is_some_and(|noun| !noun.is_empty() && !introduces_unit(noun));
-    let text: Vec<_> = text.split(' ').filter(|word| !is_plural(word)).collect();
-    let text = split_camel_case(&text.join(" ")).replace(['(', '['], " in ").replace("'s", "");
+    let singular_words: Vec<_> = text.split(' ').filter(|word| !is_plural(word)).collect();
+    let text = split_camel_case(&singular_words.join(" ")).replace(['(', '['], " in ").replace("'s", "");
+
+    // Split into words, and put an empty one in front so that each word has a predecessor.
     let words = text.split(|letter: char| !letter.is_alphanumeric() && (is_label || letter != '-'));
     let words: Vec<&str> = [""].into_iter().chain(words.filter(|word| !word.is_empty())).collect();
 
     let unit_of_word = |[previous, word]: &[&str; 2]| {
         let is_introduced = introduces_unit(previous);
         let is_meant_as_unit = match *word {
+            // A unit after a number belongs to that number.
             _ if parse_millis(previous).is_some() => false,
             "US" | "NS" | "MS" | "S" => is_label && (words.len() == 2 || is_introduced && *previous != "in"),
             "us" | "ns" | "s" => is_introduced || is_label && words.last() == Some(word),

@@ -69,6 +69,7 @@ impl Network {
 
     /// Like [`from_file`](Self::from_file), but returns the whole selection.
     pub(crate) fn select_in_file(value: &str) -> Option<Result<Selection, String>> {
+        // The path may contain colons too, so try the whole value first and then split it at each colon.
         let splits = value.match_indices(':').map(|(index, _)| (&value[..index], &value[index + 1..]));
         let is_file = |(file, _): &(&str, _)| Path::new(file).is_file() || file.ends_with(".csv");
         let (file, names) = [(value, "")].into_iter().chain(splits).find(is_file)?;
@@ -98,41 +99,15 @@ impl RoundTrips {
         let mut clients = self.find_all(clients)?;
         let mut warnings = self.notes.clone();
 
-        // A triangular table may omit its last row and first column. In a full table, each location has both.
-        let is_full_table = self.times.keys().any(|&(from, to)| from != to && self.times.contains_key(&(to, from)));
-        let check_row_and_column =
-            |location| self.missing_row_or_column(location).filter(|_| is_full_table).map_or(Ok(()), Err);
-        let mut keep_or_warn = |location: usize, check_result: Result<(), String>| {
-            let name = &self.locations[location].name;
-            check_result.map_err(|reason| warnings.push(format!("skipping {name:?}: {reason}"))).is_ok()
-        };
+        self.fill_in_defaults(&mut nodes, &mut clients, &mut warnings)?;
 
-        // Fill in the defaults for an empty list of nodes or clients.
-        let all_locations = 0..self.locations.len();
-        if nodes.is_empty() {
-            nodes = all_locations
-                .filter(|location| keep_or_warn(*location, self.check_is_location(*location, is_full_table)))
-                .collect();
-            // One node more or less changes the quorums, so a warning wouldn't be enough.
-            nodes.iter().try_for_each(|node| check_row_and_column(*node))?;
-            if clients.is_empty() {
-                clients.clone_from(&nodes);
-            }
-        } else if clients.is_empty() {
-            let check_client = |location| {
-                self.check_is_location(location, is_full_table)
-                    .and(check_row_and_column(location))
-                    .and(self.check_times(location, &nodes))
-            };
-            clients = all_locations
-                .filter(|location| nodes.contains(location) || keep_or_warn(*location, check_client(*location)))
-                .collect();
-        }
-
-        let mut seen = BTreeSet::new();
+        // Each distinct location becomes one region of the network.
+        let mut seen_locations = BTreeSet::new();
         let selected: Vec<usize> =
-            nodes.iter().chain(&clients).copied().filter(|location| seen.insert(*location)).collect();
-        selected.iter().try_for_each(|location| self.check_diagonal(*location, &nodes))?;
+            nodes.iter().chain(&clients).copied().filter(|location| seen_locations.insert(*location)).collect();
+        for location in &selected {
+            self.check_diagonal(*location, &nodes)?;
+        }
         warnings.extend(selected.iter().filter_map(|location| self.missing_row_or_column(*location)));
 
         let mut network = Network::lan(0);
@@ -147,6 +122,7 @@ impl RoundTrips {
             }
             Ok((time * MILLISECOND as f64 / 2.0).round() as Time)
         };
+
         let delays_from = |from: &usize| selected.iter().map(|to| one_way_delay(*from, *to)).collect();
         network.one_way = selected.iter().map(delays_from).collect::<Result<_, String>>()?;
 
@@ -155,22 +131,61 @@ impl RoundTrips {
         Ok(Selection { network, nodes, clients, warnings })
     }
 
+    /// Selects the default locations if `nodes` or `clients` is empty, adding a warning for each one that is skipped.
+    fn fill_in_defaults(
+        &self,
+        nodes: &mut Vec<usize>,
+        clients: &mut Vec<usize>,
+        warnings: &mut Vec<String>,
+    ) -> Result<(), String> {
+        // A triangular table may omit its last row and first column. In a full table, each location has both.
+        let is_full_table = self.times.keys().any(|&(from, to)| from != to && self.times.contains_key(&(to, from)));
+        let check_row_and_column =
+            |location| self.missing_row_or_column(location).filter(|_| is_full_table).map_or(Ok(()), Err);
+        let mut keep_or_warn = |location: usize, check_result: Result<(), String>| {
+            let name = &self.locations[location].name;
+            check_result.map_err(|reason| warnings.push(format!("skipping {name:?}: {reason}"))).is_ok()
+        };
+
+        let all_locations = 0..self.locations.len();
+        if nodes.is_empty() {
+            *nodes = all_locations
+                .filter(|location| keep_or_warn(*location, self.check_is_location(*location, is_full_table)))
+                .collect();
+            // One node more or less changes the quorums, so a warning wouldn't be enough.
+            nodes.iter().try_for_each(|node| check_row_and_column(*node))?;
+            if clients.is_empty() {
+                clients.clone_from(nodes);
+            }
+        } else if clients.is_empty() {
+            let check_client = |location| {
+                self.check_is_location(location, is_full_table)
+                    .and(check_row_and_column(location))
+                    .and(self.check_times(location, nodes))
+            };
+            *clients = all_locations
+                .filter(|location| nodes.contains(location) || keep_or_warn(*location, check_client(*location)))
+                .collect();
+        }
+        Ok(())
+    }
+
     /// Looks up the location for each name.
     fn find_all(&self, mut names: &[String]) -> Result<Vec<usize>, String> {
         let mut locations = Vec::new();
         while let Some(name) = names.first() {
             // The command line splits "Portland, Oregon" at its comma, so try joining several parts, longest first.
-            let find_joined = |parts: usize| {
-                let location = self.find(&names.get(..parts)?.join(","))?;
-                (parts <= self.locations[location].name.split(',').count()).then_some((location, parts))
+            let find_joined = |part_count: usize| {
+                let location = self.find(&names.get(..part_count)?.join(","))?;
+                (part_count <= self.locations[location].name.split(',').count()).then_some((location, part_count))
             };
-            let Some((location, parts)) = (1..=MAX_NAME_PARTS).rev().find_map(find_joined) else {
+            let Some((location, part_count)) = (1..=MAX_NAME_PARTS).rev().find_map(find_joined) else {
                 let known_names: Vec<&str> = self.locations.iter().map(|location| &*location.name).collect();
                 return Err(format!("unknown location {name:?}: expected one of {}", known_names.join("; ")));
             };
 
             locations.push(location);
-            names = &names[parts..];
+            names = &names[part_count..];
         }
         Ok(locations)
     }
@@ -182,10 +197,10 @@ impl RoundTrips {
         let mut entries = pairs.filter_map(|pair| self.times.get(&pair)).peekable();
         let can_be_note = has_row != has_column && if entries.peek().is_some() { is_full_table } else { *has_row };
 
-        if (*has_row || *has_column)
+        let looks_like_summary = (*has_row || *has_column)
             && is_summary(name)
-            && self.valid_time(location, location).is_none_or(|time| time > MAX_LOCAL_ROUND_TRIP_MS)
-        {
+            && self.valid_time(location, location).is_none_or(|time| time > MAX_LOCAL_ROUND_TRIP_MS);
+        if looks_like_summary {
             Err("it looks like a summary of the other locations".into())
         } else if can_be_note && entries.all(Result::is_err) {
             Err("it has no round-trip times".into())
@@ -204,9 +219,11 @@ impl RoundTrips {
     /// Checks that the location has valid times to and from every node.
     fn check_times(&self, location: usize, nodes: &[usize]) -> Result<(), String> {
         self.check_diagonal(location, nodes)?;
-        nodes
-            .iter()
-            .try_for_each(|node| self.round_trip(location, *node).and(self.round_trip(*node, location)).map(drop))
+        for node in nodes {
+            self.round_trip(location, *node)?;
+            self.round_trip(*node, location)?;
+        }
+        Ok(())
     }
 
     /// Rejects a time within one location that is implausibly long. If a row omits an empty field, its next time lands
@@ -262,7 +279,8 @@ impl RoundTrips {
 
     /// Returns the time for exactly this direction, or `None` if it is missing or invalid.
     fn valid_time(&self, from: usize, to: usize) -> Option<f64> {
-        Some(self.times.get(&(from, to))?.as_ref().ok()?.0)
+        let (time, _) = self.times.get(&(from, to))?.as_ref().ok()?;
+        Some(*time)
     }
 }
 

@@ -8,6 +8,7 @@ fn all_formats_give_the_same_network() {
         Network::from_round_trips(",Oslo,New York,Rome\nOslo,0,90.5,42\nNew York,90.5,0,110\nRome,42,110,0\n");
     assert_eq!(expected.as_ref().map(|network| network.way(1, 0)), Ok(45_250_000));
 
+    // The same three times as spreadsheets, triangular tables, lists of pairs, Markdown and text copied from a browser.
     for text in [
         "\u{feff}sep=;\r\nfrom;Oslo;New York;Rome;;\r\nOslo;0;90,5;42;;\r\nNew York;90,5;0;110;;\r\nRome;42;110;0;;\r\n;;;\r\n",
         "\tOslo\tNew York\tRome\rOslo\t\t90.5\t42\rNew York\t\t\t110\rRome",
@@ -63,9 +64,10 @@ fn invalid_files_are_rejected_with_a_specific_error() {
 fn names_that_resemble_blanks_numbers_or_each_other_are_accepted() {
     for names in [["EU", "NA", "x"], ["San José", "San Jose", "Max"], ["Hall 1", "Hall 2", "Hall 3"]] {
         let [a, b, c] = names;
-        for text in
-            [format!(",{a},{b},{c}\n{a},0,8,6\n{b},8,NA,4\n{c},6,4,0"), format!("{a},{b},8\n{a},{c},6\n{b},{c},4")]
-        {
+        let table = format!(",{a},{b},{c}\n{a},0,8,6\n{b},8,NA,4\n{c},6,4,0");
+        let pair_list = format!("{a},{b},8\n{a},{c},6\n{b},{c},4");
+
+        for text in [table, pair_list] {
             let network = Network::from_round_trips(&text).expect(&text);
             assert_eq!((network.way(1, 2), network.regions), (2 * MILLISECOND, names.map(String::from).into()));
         }
@@ -79,7 +81,9 @@ fn bad_times_matter_only_for_the_selected_locations() {
 
     // Without a list of clients, the locations with bad times are skipped.
     let Selection { network, nodes, clients, warnings } = select(text, "eu-south-9,Bern, CH,bern ch", "").unwrap();
-    assert_eq!((nodes, clients, network.way(2, 1)), (vec![0, 1, 1], vec![1, 0, 2], 100 * MILLISECOND));
+    assert_eq!(nodes, [0, 1, 1]);
+    assert_eq!(clients, [1, 0, 2]);
+    assert_eq!(network.way(2, 1), 100 * MILLISECOND);
     let skipped: Vec<_> = warnings.iter().filter_map(|warning| warning.split('"').nth(1)).collect();
     assert_eq!(skipped, ["Gap", "Bad", "Zero"]);
 

@@ -28,17 +28,13 @@ pub(super) fn differing_fields(settings: &[BTreeMap<String, Value>]) -> Vec<Stri
 /// `varied_keys` holds a prefix such as `batch=` for each override with several values. `names_are_stale` is true if
 /// the overrides contradict the scenario's own names for its points. Otherwise those names become part of the new ones.
 pub(super) fn name_by_settings(points: &[OverriddenPoint], varied_keys: &[String], names_are_stale: bool) -> Vec<Cell> {
-    let varied_by_scenario = |combination: &[String]| {
-        let siblings = points.iter().filter(|other| other.combination == combination);
-        differing_fields(&siblings.map(|point| point.fields.clone()).collect::<Vec<_>>())
-    };
     let has_axis = points.iter().any(|point| point.cell.x.to_bits() != points[0].cell.x.to_bits());
 
     let mut cells: Vec<Cell> = Vec::new();
     let mut curves: Vec<(String, String)> = Vec::new();
-    for (index, OverriddenPoint { cell, fields: own_fields, combination }) in points.iter().enumerate() {
+    for (index, OverriddenPoint { cell, fields, combination }) in points.iter().enumerate() {
         let is_duplicate = |other: &OverriddenPoint| {
-            let has_same_fields = other.cell.contender.name == cell.contender.name && other.fields == *own_fields;
+            let has_same_fields = other.cell.contender.name == cell.contender.name && other.fields == *fields;
             other.cell.is_equivalent_to(cell) || has_same_fields && other.combination == *combination
         };
         if points[..index].iter().any(is_duplicate) {
@@ -48,14 +44,7 @@ pub(super) fn name_by_settings(points: &[OverriddenPoint], varied_keys: &[String
         let user_names =
             combination.iter().filter(|change| varied_keys.iter().any(|key| change.starts_with(key))).cloned();
         let scenario_names: Vec<String> = if names_are_stale {
-            let name_of = |field: String| format!("{field}={}", format_value(&own_fields[&field]));
-            // A field that varies along a curve stays on the horizontal axis.
-            let curve =
-                points.iter().filter(|other| other.combination == *combination && other.cell.series == cell.series);
-            let axis_fields = differing_fields(&curve.map(|other| other.fields.clone()).collect::<Vec<_>>());
-            let mut varied_fields = varied_by_scenario(combination);
-            varied_fields.sort_by_key(|field| !axis_fields.contains(field));
-            varied_fields.into_iter().map(name_of).collect()
+            names_from_fields(&points[index], points)
         } else {
             let position = if has_axis { cell.label_or_position() } else { cell.label.clone() };
             [cell.panel.clone(), position].into_iter().filter(|name| !name.is_empty()).collect()
@@ -82,6 +71,19 @@ pub(super) fn name_by_settings(points: &[OverriddenPoint], varied_keys: &[String
         cell.x = number_in_label(&cell.label).filter(|_| is_numeric_axis).map_or(index, |(number, _)| number);
     }
     cells
+}
+
+/// Returns a name such as `batch=16` for each field of `point` that the scenario varies. The fields that vary along the
+/// point's curve come first, so that they stay on the horizontal axis.
+fn names_from_fields(point: &OverriddenPoint, points: &[OverriddenPoint]) -> Vec<String> {
+    let siblings = || points.iter().filter(|other| other.combination == point.combination);
+    let mut varied_fields = differing_fields(&siblings().map(|other| other.fields.clone()).collect::<Vec<_>>());
+
+    let curve = siblings().filter(|other| other.cell.series == point.cell.series);
+    let axis_fields = differing_fields(&curve.map(|other| other.fields.clone()).collect::<Vec<_>>());
+    varied_fields.sort_by_key(|field| !axis_fields.contains(field));
+
+    varied_fields.into_iter().map(|field| format!("{field}={}", format_value(&point.fields[&field]))).collect()
 }
 
 /// Returns the index of `item` in `items`, appending it first if it is missing.
