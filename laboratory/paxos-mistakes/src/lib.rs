@@ -1,8 +1,9 @@
 //! Known bugs in consensus protocols, each with an explanation and a run that demonstrates it.
 //!
-//! For each bug, `paxos-mutants` provides a version of a protocol that contains it, and `paxos-labs` compares students'
-//! rules with those versions. Both crates take their explanations from here, as do the book and the `paxos play` page.
-//! Each bug's script is in `laboratory/paxos-mutants/scripts` and starts with the explanation.
+//! Each bug has a short code, such as M2b, and a *mutant* in `paxos-mutants`: a version of a protocol that contains the
+//! bug. `paxos-labs` compares students' rules with those versions. Both crates take their explanations from here, as do
+//! the book and the `paxos play` page. Each bug's script is in `laboratory/paxos-mutants/scripts` and starts with the
+//! explanation.
 
 #![no_std]
 #![expect(non_upper_case_globals, reason = "a constant has the name of its mistake, such as `M2b`")]
@@ -43,10 +44,11 @@ impl Mistake {
     /// Panics if the script doesn't start with an explanation.
     #[must_use]
     pub fn explanation(&self) -> (String, String) {
-        let about = self.about();
-        let (title, rest) = about.split_once("\n\n").expect("a rule and its explanation");
+        let description = self.about();
+        let (title, later_paragraphs) = description.split_once("\n\n").expect("a rule and its explanation");
         let (_, rule) = title.split_once(": ").expect("a name, a colon and a rule");
-        let explanation = rest.split("\n\n").next().unwrap_or_default();
+
+        let explanation = later_paragraphs.split("\n\n").next().unwrap_or_default();
         (rule.trim_end_matches('.').to_string(), explanation.replace('\n', " "))
     }
 }

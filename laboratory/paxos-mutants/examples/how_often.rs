@@ -1,4 +1,4 @@
-//! Counts how many of the tests' seeds kill each mutant in the randomised layers.
+//! Counts how many of the tests' seeds *kill* each mutant (detect its broken rule) in the randomised test layers.
 //!
 //! ```text
 //! cargo run --release -p paxos-mutants --example how_often
@@ -33,8 +33,8 @@ fn main() -> ExitCode {
     let stop = AtomicBool::new(false);
     let mut rare_rows = 0;
     println!("{:<5} {:<16} {:>14} {:<9} {:>8}  first seeds and last failure", "", "layer", "failing seeds", "", "time");
-    let print_row = |(line, is_rare): (String, bool)| {
-        println!("{line}");
+    let print_row = |(row, is_rare): (String, bool)| {
+        println!("{row}");
         rare_rows += usize::from(is_rare);
     };
     thread::scope(|scope| {
@@ -56,10 +56,14 @@ fn count_killing_seeds(mutant: Mutant, layer: Layer) -> (String, bool) {
     let seconds = start.elapsed().as_secs_f64();
     let last_failure = failures.pop().unwrap_or_default();
 
-    let (remark, is_rare) = match mutant.must_be_killed_by(layer) {
-        true if seeds.len() < MIN_KILLING_SEEDS => ("RARE", true),
-        true => ("", false),
-        false => ("may miss", false),
+    let must_be_killed = mutant.must_be_killed_by(layer);
+    let is_rare = must_be_killed && seeds.len() < MIN_KILLING_SEEDS;
+    let remark = if is_rare {
+        "RARE"
+    } else if must_be_killed {
+        ""
+    } else {
+        "may miss"
     };
 
     let first_seeds = seeds.iter().take(5).map(u64::to_string).collect::<Vec<_>>().join(" ");
@@ -68,8 +72,8 @@ fn count_killing_seeds(mutant: Mutant, layer: Layer) -> (String, bool) {
     } else {
         seeds.len().to_string()
     };
-    (
-        format!("{mutant:<5} {layer:<16} {count:>14} {remark:<9} {seconds:>6.1} s  {first_seeds}  {last_failure}"),
-        is_rare,
-    )
+
+    let row =
+        format!("{mutant:<5} {layer:<16} {count:>14} {remark:<9} {seconds:>6.1} s  {first_seeds}  {last_failure}");
+    (row, is_rare)
 }

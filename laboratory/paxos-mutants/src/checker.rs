@@ -1,4 +1,5 @@
-//! The checker layer, which runs the model checker on the mutants and on the correct replicas.
+//! The checker layer, which runs the model checker on the mutants (replicas with one broken rule) and on the correct
+//! replicas. A run's length is its number of *choices*, such as which message arrives next.
 
 use std::collections::BTreeSet;
 
@@ -38,6 +39,7 @@ pub fn model_check_mutant(mutant: Mutant, on_progress: &mut dyn FnMut(&Progress)
     let (counterexample, progress) = search_shortest_run(mutant, on_progress)?;
     let search = Search { scenario: mutant.scenario()?, mutant: Some(mutant), limits: Limits::default() };
     let first_violation = search.run(on_progress).violation.map(|(invariant, run)| (invariant, run.choices));
+
     Some(CheckerResult { mutant, first_violation, counterexample, progress })
 }
 
@@ -87,34 +89,41 @@ impl Search {
         if self.scenario.membership_changes().next().is_some() {
             let window = self.scenario.window().unwrap_or(Options::default().log.window);
             let log_options = paxos_multi::Options { window, ..paxos_multi::Options::default() };
+            let protocol = self.scenario.protocol;
             return visit_reconfigurable(
-                self.scenario.protocol,
+                protocol,
                 self.mutant,
                 log_options,
-                SearchVisitor(self, on_progress),
+                SearchVisitor { search: self, on_progress },
             );
         }
-        visit::<char, _>(self.scenario.protocol, self.mutant, &Options::default(), SearchVisitor(self, on_progress))
+
+        let protocol = self.scenario.protocol;
+        visit::<char, _>(protocol, self.mutant, &Options::default(), SearchVisitor { search: self, on_progress })
     }
 }
 
 /// A visitor that runs a search and reports its progress to the callback.
-struct SearchVisitor<'a>(Search, &'a mut dyn FnMut(&Progress));
+struct SearchVisitor<'a> {
+    search: Search,
+    on_progress: &'a mut dyn FnMut(&Progress),
+}
 
 impl Visitor<char> for SearchVisitor<'_> {
     type Output = ScenarioResult;
 
     fn tuning(&self) -> Tuning {
-        self.0.scenario.tuning
+        self.search.scenario.tuning
     }
 
-    /// Without this override, the model checker would be compiled for six stores, even in the book's interactive page.
+    /// Rejects stores. Without this override, the model checker would be compiled for six stores, even in the book's
+    /// interactive page.
     fn store<P: StoreNode>(self, _: impl Make<P>) -> ScenarioResult {
         panic!("a scenario must specify a protocol, not a store")
     }
 
     fn any<P: Subject>(self, make: impl Make<P>) -> ScenarioResult {
-        let Self(Search { scenario, mutant, limits }, on_progress) = self;
+        let Self { search: Search { scenario, mutant, limits }, on_progress } = self;
         let world = scenario.world(make);
         let Report { verdict, progress } = check(&world, &scenario.bounds(), &limits, on_progress);
 
@@ -164,13 +173,12 @@ pub fn model_check_references(mutant_results: &[CheckerResult]) -> Vec<Reference
 
     let check_scenario = |scenario: Scenario| {
         let scenario_results = mutant_results.iter().filter(|result| result.mutant.scenario() == Some(scenario));
-        let required_depth = scenario_results
-            .filter_map(|result| result.counterexample.as_ref())
-            .map(|run| run.choices)
-            .max()
-            .unwrap_or(0);
+        let counterexamples = scenario_results.filter_map(|result| result.counterexample.as_ref());
+        let required_depth = counterexamples.map(|run| run.choices).max().unwrap_or(0);
+
         let limits = Limits { depth: required_depth, ..Limits::default() };
-        ReferenceResult { scenario, required_depth, result: Search { scenario, mutant: None, limits }.run(&mut |_| {}) }
+        let search = Search { scenario, mutant: None, limits };
+        ReferenceResult { scenario, required_depth, result: search.run(&mut |_| {}) }
     };
 
     scenarios.into_iter().map(check_scenario).collect()

@@ -1,5 +1,5 @@
-//! The linearizability layer, which tests mutants using only the responses that clients receive. `paxos-judge` checks
-//! these responses.
+//! The linearizability layer, which tests mutants (replicas with one broken rule) using only the responses that clients
+//! receive. `paxos-judge` checks these responses.
 //!
 //! Clients can't see ballots or slots, so they notice a broken rule only when it causes an incorrect response. This
 //! layer detects the fewest mutants, but it is the only one that checks what users depend on.

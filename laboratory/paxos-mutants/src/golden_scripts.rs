@@ -26,8 +26,12 @@ pub fn replay_golden_scripts(mutant: Mutant) -> GoldenResults {
     let protocol = mutant.protocol();
     let replays_unchanged = |bug, text| visit_wrong_replica::<String, _>(protocol, bug, ReplaysUnchanged(text));
 
-    let scripts = golden_scripts(protocol).iter().filter(|_| mutant.tuning() == Tuning::NONE);
-    let usable_scripts: Vec<&str> = scripts.copied().filter(|text| replays_unchanged(None, *text)).collect();
+    if mutant.tuning() != Tuning::NONE {
+        return GoldenResults::default();
+    }
+
+    let scripts = golden_scripts(protocol).iter().copied();
+    let usable_scripts: Vec<&str> = scripts.filter(|text| replays_unchanged(None, *text)).collect();
     let changed = usable_scripts.iter().filter(|text| !replays_unchanged(Some(mutant), **text)).count();
     GoldenResults { replayed: usable_scripts.len(), changed }
 }
@@ -71,10 +75,12 @@ impl Visitor<String> for ReplaysUnchanged<'_> {
     type Output = bool;
 
     fn any<P: Subject>(self, make: impl Make<P>) -> bool {
-        let script = Script::parse(self.0).expect("a golden script should parse");
+        let Self(recorded_text) = self;
+        let script = Script::parse(recorded_text).expect("a golden script should parse");
         let quorums = script.header.quorums;
         let new_world = || World::new(script.header.setting(), |id| make(id, quorums));
+
         let result = catch_panic(|| script.replay(new_world(), &mut ()));
-        matches!(result, Ok(Ok(replayed)) if replayed.text == self.0)
+        matches!(result, Ok(Ok(replayed)) if replayed.text == recorded_text)
     }
 }

@@ -1,4 +1,5 @@
-//! The kill matrix, which gives the result of every test layer for every mutant.
+//! The kill matrix, which gives the result of every test layer for every mutant. A *mutant* is a replica with one
+//! broken rule, and has a code such as S2.
 //!
 //! A layer *kills* a mutant if it detects the bug. A layer that can't observe the bug at all is *blind* to the mutant,
 //! and the matrix gives the reason. If a layer could observe the bug but doesn't find it within its bounds, the mutant
@@ -188,7 +189,8 @@ pub fn test_with_layer(mutant: Mutant, layer: Layer, budget: SeedBudget) -> Outc
 /// Replays `mutant`'s script, which must expose the bug. Also replays the correct replica's golden scripts with the
 /// mutant, because some of them may detect the bug too.
 fn test_with_scripts(mutant: Mutant) -> Outcome {
-    match replay_with_mutant(mutant, mutant.script(), true) {
+    let inject_bug = true;
+    match replay_with_mutant(mutant, mutant.script(), inject_bug) {
         Ok(ScriptResult { failure: Some(failure), .. }) => match replay_golden_scripts(mutant) {
             GoldenResults { replayed: 0, .. } => Outcome::Dies(failure),
             GoldenResults { replayed, changed } => Outcome::Dies(format!("{failure}; {changed} of {replayed} stories")),
@@ -205,15 +207,18 @@ fn test_with_checker(mutant: Mutant) -> Outcome {
             (None, _) => Outcome::Survives(format!("{MAX_DISK_SEARCH_DEPTH} choices")),
         };
     }
-    Outcome::from_counterexample(shortest_run(mutant).and_then(|(counterexample, _)| counterexample).as_ref())
+
+    let counterexample = shortest_run(mutant).and_then(|(counterexample, _)| counterexample);
+    Outcome::from_counterexample(counterexample.as_ref())
 }
 
 /// Returns the seeds that kill `mutant` in a randomised layer, each with a description of the failure. `budget` limits
 /// the number of seeds to try. The iterator is lazy, and searches for the next seed only when it is advanced.
 pub fn killing_seeds(mutant: Mutant, layer: Layer, budget: SeedBudget) -> impl Iterator<Item = (u64, String)> {
+    let inject_bug = true;
     let mut remaining_seeds = 0..budget.seeds(mutant, layer);
     iter::from_fn(move || {
-        let (seed, failure) = find_killing_seed(mutant, true, layer, remaining_seeds.clone())?;
+        let (seed, failure) = find_killing_seed(mutant, inject_bug, layer, remaining_seeds.clone())?;
         remaining_seeds.start = seed + 1;
         Some((seed, failure))
     })
@@ -279,28 +284,41 @@ fn reference_failures(layer: Layer, budget: SeedBudget) -> Vec<String> {
         }
         // The mutants' scenarios are searched by `model_check_references` instead, because those searches need the
         // lengths of the counterexamples.
-        Layer::Checker => failures.extend(search_disk_runs(None, MAX_DISK_SEARCH_DEPTH).0.map(|path| {
-            let steps: Vec<String> = path.iter().map(ToString::to_string).collect();
-            format!("a node loses data from its disk after these steps: {}", steps.join(", "))
-        })),
-        // Mutants with the same cluster share a correct replica, so we test each cluster only once. The linearizability
-        // layer skips the store's mutants, because the Multi-Paxos mutants already cover the same store.
-        Layer::Simulation | Layer::Linearizability => {
-            let mut tested_clusters = BTreeSet::new();
-            for mutant in Mutant::all().filter(|mutant| layer.blind_to(*mutant).is_none()) {
-                let has_own_scenario = matches!(mutant.exposure(), Exposure::Leases(_) | Exposure::Liveness(_))
-                    || mutant.changes_members();
-                let nodes = mutant.scenario().map(|scenario| scenario.nodes);
-                let cluster = (mutant.protocol(), nodes, mutant.tuning(), has_own_scenario.then_some(mutant));
-
-                let is_already_covered = layer == Layer::Linearizability && mutant.exposure() == Exposure::Clients;
-                if !is_already_covered && tested_clusters.insert(cluster) {
-                    let killing_seed = find_killing_seed(mutant, false, layer, 0..budget.seeds(mutant, layer));
-                    failures.extend(
-                        killing_seed.map(|(seed, failure)| format!("in place of {mutant}, seed {seed}: {failure}")),
-                    );
-                }
+        Layer::Checker => {
+            let (failing_path, _) = search_disk_runs(None, MAX_DISK_SEARCH_DEPTH);
+            if let Some(path) = failing_path {
+                let steps: Vec<String> = path.iter().map(ToString::to_string).collect();
+                failures.push(format!("a node loses data from its disk after these steps: {}", steps.join(", ")));
             }
+        }
+        Layer::Simulation | Layer::Linearizability => failures.extend(randomised_reference_failures(layer, budget)),
+    }
+    failures
+}
+
+/// Runs the correct replicas in place of the mutants in a randomised layer, and returns one line per failure.
+fn randomised_reference_failures(layer: Layer, budget: SeedBudget) -> Vec<String> {
+    let mut failures = Vec::new();
+    let mut tested_clusters = BTreeSet::new();
+
+    for mutant in Mutant::all().filter(|mutant| layer.blind_to(*mutant).is_none()) {
+        // Skip the store's mutants, because the Multi-Paxos mutants already cover the same store.
+        if layer == Layer::Linearizability && mutant.exposure() == Exposure::Clients {
+            continue;
+        }
+
+        // Mutants with the same cluster share a correct replica, so we test each cluster only once.
+        let has_own_scenario =
+            matches!(mutant.exposure(), Exposure::Leases(_) | Exposure::Liveness(_)) || mutant.changes_members();
+        let node_count = mutant.scenario().map(|scenario| scenario.nodes);
+        let cluster = (mutant.protocol(), node_count, mutant.tuning(), has_own_scenario.then_some(mutant));
+        if !tested_clusters.insert(cluster) {
+            continue;
+        }
+
+        let inject_bug = false;
+        if let Some((seed, failure)) = find_killing_seed(mutant, inject_bug, layer, 0..budget.seeds(mutant, layer)) {
+            failures.push(format!("in place of {mutant}, seed {seed}: {failure}"));
         }
     }
     failures

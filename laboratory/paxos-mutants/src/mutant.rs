@@ -1,5 +1,5 @@
-//! The catalogue of mutants, which records how each mutant's bug can be exposed. `paxos-mistakes` provides each bug's
-//! explanation and a script that demonstrates it.
+//! The catalogue of mutants (replicas with one broken rule), which records how each mutant's bug can be exposed.
+//! `paxos-mistakes` provides each bug's explanation and a script that demonstrates it.
 
 mod entries;
 
@@ -31,14 +31,12 @@ pub enum Exposure {
     Liveness(&'static str),
 }
 
-/// A mutant's entry in the catalogue.
 struct Entry {
     mutant: Mutant,
     mistake: Mistake,
     exposure: Exposure,
 }
 
-/// Each mutant's broken rule and its explanation.
 static RULES_AND_EXPLANATIONS: LazyLock<BTreeMap<Mutant, (String, String)>> =
     LazyLock::new(|| ENTRIES.iter().map(|entry| (entry.mutant, entry.mistake.explanation())).collect());
 
@@ -57,13 +55,15 @@ impl Mutant {
     /// The incorrect rule that the mutant follows.
     #[must_use]
     pub fn rule(self) -> &'static str {
-        &RULES_AND_EXPLANATIONS[&self].0
+        let (rule, _) = &RULES_AND_EXPLANATIONS[&self];
+        rule
     }
 
     /// An explanation of what goes wrong, and why.
     #[must_use]
     pub fn explanation(self) -> &'static str {
-        &RULES_AND_EXPLANATIONS[&self].1
+        let (_, explanation) = &RULES_AND_EXPLANATIONS[&self];
+        explanation
     }
 
     /// The comment at the top of the mutant's script, which contains its name and rule, the explanation and further
@@ -167,10 +167,11 @@ impl Scenario {
     #[must_use]
     pub fn header(&self, mutant: Option<Mutant>) -> Header {
         let Setting { quorums, disk, loopback } = self.setting();
-        let options =
+
+        let membership_options =
             self.window().into_iter().flat_map(|window| [("members", INITIAL_MEMBER_COUNT.into()), ("window", window)]);
-        let options = options.map(|(name, value)| (name.to_owned(), value));
-        let options = options.chain(options_for(self.protocol, self.tuning)).collect();
+        let tuning_options = options_for(self.protocol, self.tuning);
+        let options = membership_options.map(|(name, value)| (name.to_owned(), value)).chain(tuning_options).collect();
 
         let protocol = self.protocol.to_owned();
         let expect = mutant.and_then(Mutant::violated_invariant);

@@ -3,8 +3,8 @@
 //! The roles check their own state with assertions, even in release builds. With a broken rule, such an assertion can
 //! fail before any invariant is violated or any client receives an incorrect response.
 //!
-//! A failed assertion kills a mutant like any other failure. However, a bug in the mutant's wrapper could also cause a
-//! panic, so we keep the panic message, and a test compares it with the known assertions.
+//! A failed assertion *kills* a mutant (detects its broken rule) like any other failure. However, a bug in the mutant's
+//! wrapper could also cause a panic, so we keep the panic message, and a test compares it with the known assertions.
 
 use std::{
     any::Any,
@@ -21,6 +21,7 @@ pub(crate) fn catch_panic<T>(run: impl FnOnce() -> T) -> Result<T, String> {
 }
 
 fn panic_message(payload: &(dyn Any + Send)) -> String {
-    let text = payload.downcast_ref::<String>().map(String::as_str).or_else(|| payload.downcast_ref::<&str>().copied());
-    text.unwrap_or("a panic without a message").to_owned()
+    let formatted_message = payload.downcast_ref::<String>().map(String::as_str);
+    let literal_message = payload.downcast_ref::<&str>().copied();
+    formatted_message.or(literal_message).unwrap_or("a panic without a message").to_owned()
 }

@@ -11,6 +11,8 @@ use std::{
     time::Duration,
 };
 
+const STOP_POLL_INTERVAL: Duration = Duration::from_millis(100);
+
 /// Calls `work` for every item, using all CPU cores, and passes the results to `on_result` in the order of `items`.
 /// Setting `stop` makes this function return early. Calls that are still running then continue, but their results are
 /// discarded.
@@ -23,7 +25,9 @@ pub fn map_in_parallel<'scope, T: Sync, R: Send + 'scope>(
 ) {
     let shared = Arc::new((AtomicUsize::new(0), work));
     let (sender, receiver) = mpsc::channel();
-    for _ in 0..thread::available_parallelism().map_or(1, Into::into).min(items.len()) {
+    let worker_count = thread::available_parallelism().map_or(1, Into::into).min(items.len());
+
+    for _ in 0..worker_count {
         let shared = Arc::clone(&shared);
         let sender = sender.clone();
         scope.spawn(move || {
@@ -37,23 +41,25 @@ pub fn map_in_parallel<'scope, T: Sync, R: Send + 'scope>(
             }
         });
     }
-    drop(sender);
+    drop(sender); // so that the channel closes when the last worker finishes
 
-    let mut out_of_order = BTreeMap::new();
+    let mut buffered_results = BTreeMap::new();
     let mut next_to_deliver = 0;
     loop {
-        match receiver.recv_timeout(Duration::from_millis(100)) {
-            Ok((index, result)) => _ = out_of_order.insert(index, result),
+        match receiver.recv_timeout(STOP_POLL_INTERVAL) {
+            Ok((index, result)) => _ = buffered_results.insert(index, result),
             Err(RecvTimeoutError::Timeout) if !stop.load(Ordering::Relaxed) => {}
             Err(_) => break,
         }
-        while let Some(result) = out_of_order.remove(&next_to_deliver) {
+
+        while let Some(result) = buffered_results.remove(&next_to_deliver) {
             on_result(result);
             next_to_deliver += 1;
         }
     }
 
-    for result in out_of_order.into_values() {
+    // After a stop, some results may still be waiting for an earlier one that never arrived.
+    for result in buffered_results.into_values() {
         on_result(result);
     }
 }

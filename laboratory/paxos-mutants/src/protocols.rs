@@ -1,5 +1,5 @@
-//! Creates a protocol's nodes from its name, either correct or with a broken rule. Tests that use `visit` work with any
-//! protocol.
+//! Creates a protocol's nodes from its name, either correct or as *mutants* with a broken rule. Each protocol has its
+//! own node type, so the caller passes a [`Visitor`], which receives a constructor for that type.
 //!
 //! To add mutants of another protocol, write:
 //!
@@ -73,17 +73,23 @@ pub(crate) fn visit_reconfigurable<W: Visitor<char>>(
     log_options: paxos_multi::Options,
     visitor: W,
 ) -> W::Output {
-    match bug {
-        None if protocol == "raft" => {
+    match (protocol, bug) {
+        ("raft", None) => {
             visitor.any(move |id, quorums| paxos_raft::Replica::<String>::new(id, quorums, log_options).with_changes())
         }
-        Some(_) if protocol == "raft" => visitor
-            .any(move |id, quorums| WrongRaft::<String>::with_options(bug, id, quorums, log_options).with_changes()),
-        None => {
+        ("raft", Some(_)) => {
+            let make =
+                move |id, quorums| WrongRaft::<String>::with_options(bug, id, quorums, log_options).with_changes();
+            visitor.any(make)
+        }
+        (_, None) => {
             visitor.any(move |id, quorums| paxos_multi::Replica::<String>::new(id, quorums, log_options).with_changes())
         }
-        Some(_) => visitor
-            .any(move |id, quorums| WrongLog::<String>::with_options(bug, id, quorums, log_options).with_changes()),
+        (_, Some(_)) => {
+            let make =
+                move |id, quorums| WrongLog::<String>::with_options(bug, id, quorums, log_options).with_changes();
+            visitor.any(make)
+        }
     }
 }
 
@@ -105,8 +111,8 @@ fn visit_wrong_replica_with_options<V: Word, W: Visitor<V>>(
     visitor: W,
 ) -> W::Output {
     // A script specifies the tuning that it was written with. Otherwise, use the tuning that the mutant needs.
-    let specified_tuning = Some(visitor.tuning()).filter(|tuning| *tuning != Tuning::NONE);
-    let tuning = specified_tuning.or(bug.map(Mutant::tuning)).unwrap_or(Tuning::NONE);
+    let script_tuning = visitor.tuning();
+    let tuning = if script_tuning == Tuning::NONE { bug.map_or(Tuning::NONE, Mutant::tuning) } else { script_tuning };
 
     match protocol {
         "basic" => visitor.decision(move |id, quorums| Wrong::<V>::new(bug, id, quorums)),

@@ -1,5 +1,5 @@
-//! The script layer, which replays each mutant's stored script. The script must expose the bug when the mutant runs it,
-//! and must show no failure when the correct replica does.
+//! The script layer, which replays the stored script of each mutant (a replica with one broken rule). The script must
+//! expose the bug when the mutant runs it, and must show no failure when the correct replica does.
 
 use paxos_catalogue::{Tuning, acceptors, tuning};
 use paxos_sim::{Happening, Invariant, Script, ScriptError, World};
@@ -45,9 +45,12 @@ pub fn replay_with_mutant(mutant: Mutant, text: &str, inject_bug: bool) -> Resul
         return visit::<char, _>(mutant.protocol(), bug, &options, OnlyMutantProtocols(Replay { mutant, script }));
     }
 
+    // The remaining mutants are in the key-value store, where only the clients' history shows the bug.
     let mut history = History::default();
-    let mut watch = |happening: Happening<'_, WrongService>| history.record(&happening);
-    let replayed = script.replay(store_world(bug, script.header.setting(), true), &mut watch)?;
+    let mut record_event = |happening: Happening<'_, WrongService>| history.record(&happening);
+    let takes_snapshots = true;
+    let replayed = script.replay(store_world(bug, script.header.setting(), takes_snapshots), &mut record_event)?;
+
     let failure = clients::linearizability_violation(&history.into_calls())
         .map(|explanation| format!("not linearizable: {}", explanation.misfit));
     Ok(ScriptResult { text: replayed.text, failure })
@@ -58,18 +61,17 @@ pub fn replay_with_mutant(mutant: Mutant, text: &str, inject_bug: bool) -> Resul
 /// case, only the commands before it are replayed.
 pub(crate) fn reference_failure(mutant: Mutant) -> Option<String> {
     let script = mutant.script();
-    let replayed: Result<ScriptResult, ScriptError> = replay_with_mutant(mutant, script, false).or_else(|error| {
-        let possible_prefix: Vec<&str> = script.lines().take(error.line.saturating_sub(1)).collect();
-        let result = replay_with_mutant(mutant, &possible_prefix.join("\n"), false)?;
+    let replay_without_bug = |text: &str| replay_with_mutant(mutant, text, false);
+    let error = match replay_without_bug(script) {
+        Ok(result) => return result.failure,
+        Err(error) => error,
+    };
+
+    let possible_prefix: Vec<&str> = script.lines().take(error.line.saturating_sub(1)).collect();
+    match replay_without_bug(&possible_prefix.join("\n")) {
         // A liveness bug shows only at the end of its script, so a prefix may lack progress even with the correct
         // replica.
-        Ok(ScriptResult {
-            failure: result.failure.filter(|_| !matches!(mutant.exposure(), Exposure::Liveness(_))),
-            ..result
-        })
-    });
-
-    match replayed {
+        Ok(_) if matches!(mutant.exposure(), Exposure::Liveness(_)) => None,
         Ok(result) => result.failure,
         Err(error) => Some(format!("cannot replay the script: {error}")),
     }
@@ -80,6 +82,7 @@ fn replay_on_disk(text: &str, bug: Option<Mutant>) -> Result<ScriptResult, Scrip
     if let Some(line) = replayed.stuck_at_line {
         return Err(ScriptError { line, what: "this command is not possible now".to_owned() });
     }
+
     Ok(ScriptResult {
         text: replayed.text,
         failure: replayed.lost_data.then(|| "violates DurableBeforeVote".to_owned()),

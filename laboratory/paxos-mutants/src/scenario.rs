@@ -1,5 +1,5 @@
-//! Scenarios: small clusters, together with the events that can happen in them. The model checker searches a mutant's
-//! scenario for a counterexample.
+//! Scenarios: small clusters, together with the events that can happen in them. The model checker searches a scenario
+//! for a run that exposes the bug of a *mutant*, a replica with one broken rule.
 
 use std::{
     fmt::{self, Display},
@@ -95,8 +95,8 @@ impl Scenario {
     /// Never, because every scenario has valid quorums.
     #[must_use]
     pub fn setting(&self) -> Setting {
-        let quorums = self.quorums.parse().map(|rule: Rule| rule.of(NodeSet::first(self.nodes)));
-        let quorums = quorums.expect("a valid quorum rule").expect("the quorums of a scenario are valid");
+        let rule: Rule = self.quorums.parse().expect("a valid quorum rule");
+        let quorums = rule.of(NodeSet::first(self.nodes)).expect("the quorums of a scenario are valid");
         let disk = if self.crash == Crash::AnyMoment { Disk::Manual } else { Disk::AtOnce };
         let loopback = if self.loopback_in_flight { Loopback::InFlight } else { Loopback::AtOnce };
         Setting { quorums, disk, loopback }
@@ -123,9 +123,8 @@ impl Scenario {
     }
 
     fn initial_quorums(&self) -> Quorums {
-        Self { nodes: if self.window().is_some() { INITIAL_MEMBER_COUNT } else { self.nodes }, ..*self }
-            .setting()
-            .quorums
+        let member_count = if self.window().is_some() { INITIAL_MEMBER_COUNT } else { self.nodes };
+        Self { nodes: member_count, ..*self }.setting().quorums
     }
 
     /// Creates the simulated cluster. `make` creates each node.
@@ -171,15 +170,15 @@ impl Scenario {
 impl Display for Scenario {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { protocol, nodes, fires, duplicates, .. } = self;
-        let requests = self.requests.len();
-        let crashes = u8::from(self.crash != Crash::Never);
+        let request_count = self.requests.len();
+        let crash_count = u8::from(self.crash != Crash::Never);
         write!(f, "{protocol}, {nodes} nodes")?;
 
         for (count, singular, plural) in [
-            (requests, "request", "requests"),
+            (request_count, "request", "requests"),
             (usize::from(*fires), "timer", "timers"),
             (usize::from(*duplicates), "duplicate", "duplicates"),
-            (usize::from(crashes), "crash", "crashes"),
+            (usize::from(crash_count), "crash", "crashes"),
         ] {
             write!(f, ", {count} {}", if count == 1 { singular } else { plural })?;
         }

@@ -39,6 +39,7 @@ pub(crate) fn run_decision<P: Subject>(
                 violated = world.newly_violated(invariants);
             }
         }
+
         if violated.is_some() {
             return violated;
         }
@@ -70,20 +71,23 @@ fn duelling_proposer_events<P: Subject>(turn: usize, world: &World<P>) -> Vec<Ch
     let members: Vec<NodeId> = world.setting().quorums.members().iter().collect();
     let epoch = turn / TURNS_PER_EPOCH;
     let turn_in_epoch = turn % TURNS_PER_EPOCH;
-    let [isolated, next] = [epoch, epoch + 1].map(|index| members[index % members.len()]);
-
-    let cut_or_heal =
-        |(from, to)| if from == isolated || to == isolated { Choice::Cut(from, to) } else { Choice::Heal(from, to) };
-    let links = members.iter().flat_map(|from| members.iter().map(|to| (*from, *to)));
-    let link_changes = links.filter(|(from, to)| turn_in_epoch == 0 && from != to).map(cut_or_heal);
-
-    let retry = world.timers(next).first().filter(|_| turn_in_epoch == 1).map(|timer| Choice::Fire(next, *timer));
+    let [isolated_node, retrying_node] = [epoch, epoch + 1].map(|index| members[index % members.len()]);
 
     // Drop the messages from last to first, because dropping one shifts the positions of all later ones.
     let reports_chosen_value = |index: &usize| P::phase(&world.network()[*index].message) == Phase::Learn;
-    let drops = (0..world.network().len()).rev().filter(reports_chosen_value).map(Choice::Drop);
+    let mut events: Vec<_> = (0..world.network().len()).rev().filter(reports_chosen_value).map(Choice::Drop).collect();
 
-    drops.chain(link_changes).chain(retry).collect()
+    if turn_in_epoch == 0 {
+        for &from in &members {
+            for &to in members.iter().filter(|to| **to != from) {
+                let touches_isolated_node = from == isolated_node || to == isolated_node;
+                events.push(if touches_isolated_node { Choice::Cut(from, to) } else { Choice::Heal(from, to) });
+            }
+        }
+    } else if turn_in_epoch == 1 {
+        events.extend(world.timers(retrying_node).first().map(|timer| Choice::Fire(retrying_node, *timer)));
+    }
+    events
 }
 
 /// The number of turns in a single-decree run. A turn consists of random choices, which may be followed by a targeted
@@ -106,6 +110,7 @@ pub(crate) fn inject_log_events<P: Observed<Request: FromStr<Err: Display>> + Cl
     }
 }
 
+/// Returns the targeted events for this turn. They repeat in a cycle of four turns, the last of which heals all links.
 fn log_events<P: Observed<Request: FromStr<Err: Display>> + Clone + Hash>(
     (seed, turn): (u64, usize),
     world: &World<P>,
@@ -113,7 +118,8 @@ fn log_events<P: Observed<Request: FromStr<Err: Display>> + Clone + Hash>(
 ) -> Vec<ChoiceOf<P>> {
     let members = world.setting().quorums.members();
     let heal_all = world.cut_links().into_iter().map(|(from, to)| Choice::Heal(from, to));
-    if turn % 4 == 3 {
+    let turn_in_cycle = turn % 4;
+    if turn_in_cycle == 3 {
         return heal_all.collect();
     }
     let Some(leader) = leader else { return Vec::new() };
@@ -125,7 +131,7 @@ fn log_events<P: Observed<Request: FromStr<Err: Display>> + Clone + Hash>(
     let campaign = |id| Choice::Request(id, parse_request("campaign"));
     let cut_both_ways = |one, other| [Choice::Cut(one, other), Choice::Cut(other, one)];
 
-    match (seed % 5, turn % 4) {
+    match (seed % 5, turn_in_cycle) {
         // Another node is elected, while the leader hears either nothing or only the other followers.
         (1, 1) if seed % 2 == 0 => {
             followers.iter().map(|id| Choice::Cut(id, leader)).chain([campaign(rival)]).collect()

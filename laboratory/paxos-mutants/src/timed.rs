@@ -1,8 +1,9 @@
 //! Tests in virtual time, for lease bugs and for bugs that keep every safety rule but prevent progress.
 //!
-//! A run that makes no progress doesn't violate any invariant, so these tests use a deadline instead. Each mutant has a
-//! *timed scenario*, in which a fixed set of links works and delivers every message within 30 ticks. A tick is one
-//! millisecond. By the deadline, a value must have been learned, or the right node must be the leader.
+//! A run that makes no progress doesn't violate any invariant, so these tests use a deadline instead. Each mutant (a
+//! replica with one broken rule, named by a code such as M11) has a *timed scenario*, in which a fixed set of links
+//! works and delivers every message within 30 ticks. A tick is one millisecond. By the deadline, a value must have been
+//! learned, or the right node must be the leader.
 //!
 //! This works only because the delays are bounded. If messages can take arbitrarily long, no deterministic protocol can
 //! guarantee progress (Fischer, Lynch and Paterson, 1985).
@@ -46,10 +47,15 @@ pub(crate) fn simulate_timed(mutant: Mutant, inject_bug: bool, mut seeds: Range<
             (_, true) => scenario.fails(|id, quorums| WrongLog::<char>::new(bug, id, quorums)),
         };
 
-        let missed_deadline = || format!("late after {} ticks", scenario.deadline);
-        failed.then(|| {
-            (seed, mutant.violated_invariant().map_or_else(missed_deadline, |invariant| invariant.to_string()))
-        })
+        if !failed {
+            return None;
+        }
+
+        let failure = match mutant.violated_invariant() {
+            Some(invariant) => invariant.to_string(),
+            None => format!("late after {} ticks", scenario.deadline),
+        };
+        Some((seed, failure))
     })
 }
 
@@ -69,7 +75,7 @@ fn with_old_promise<P: Process<Record = Record<char>>>(mutant: Mutant, id: NodeI
 struct TimedScenario {
     mutant: Mutant,
     seed: u64,
-    nodes: u8,
+    node_count: u8,
     /// The requests, as `(time, node, text)`.
     requests: Vec<(u64, u8, String)>,
     /// The link failures, as `(time, node, peers that it is cut off from)`.
@@ -88,26 +94,35 @@ impl TimedScenario {
         let request = |at, node, text: &str| (at, node, text.to_owned());
         let propose = request(0, 1, "propose a");
         let campaign = request(0, 1, "campaign");
+        let base =
+            Self { mutant, seed, node_count: 3, requests: Vec::new(), cuts: Vec::new(), start: 0, deadline: 1_000 };
 
-        let (requests, cuts, start, deadline) = match mutant {
+        match mutant {
             // Node 3 has promised one of its own ballots and then abandoned it. The other two nodes form a quorum, so
             // no retry is needed, and the deadline comes before the first timer can fire.
-            Mutant::M11 => (vec![propose], vec![], 0, 49),
+            Mutant::M11 => Self { requests: vec![propose], deadline: 49, ..base },
             // Two proposers compete. Their values are large, so an `Accept` takes up to three times as long as any
             // other message. A proposer that is refused must back off for a random time to let the other one finish.
-            Mutant::M12 => (vec![propose, request(25 + seed % 7, 2, "propose b")], vec![], 0, 5_000),
+            Mutant::M12 => {
+                let rival_proposal = request(25 + seed % 7, 2, "propose b");
+                Self { requests: vec![propose, rival_proposal], deadline: 5_000, ..base }
+            }
             // Node 2 has promised a much higher ballot to node 3, which is cut off. The refusal reports that ballot, so
             // node 1 can pick a higher one for its next attempt.
-            Mutant::V2 => (vec![propose], vec![(0, 3, all_nodes)], 0, 1_000),
+            Mutant::V2 => Self { requests: vec![propose], cuts: vec![(0, 3, all_nodes)], ..base },
             // The quorum-loss scenario (OmniPaxos, §2): only node 3's links still work. It is the only node that can
             // reach a quorum, so it must be elected even though it receives heartbeats from node 1.
             Mutant::V1 => {
                 let others = NodeSet::first(5).without(NodeId(3));
-                (vec![campaign], others.iter().map(|id| (CUT_TIME, id.0, others)).collect(), CUT_TIME, 5_000)
+                let cuts = others.iter().map(|id| (CUT_TIME, id.0, others)).collect();
+                Self { node_count: 5, requests: vec![campaign], cuts, start: CUT_TIME, deadline: 5_000, ..base }
             }
             // The chained scenario (OmniPaxos, §2): the link between nodes 1 and 3 is cut. Node 1 still forms a quorum
             // with node 2, so no other node may be elected.
-            Mutant::V3 => (vec![campaign], vec![(CUT_TIME, 1, NodeSet::only(NodeId(3)))], CUT_TIME, 5_000),
+            Mutant::V3 => {
+                let cuts = vec![(CUT_TIME, 1, NodeSet::only(NodeId(3)))];
+                Self { requests: vec![campaign], cuts, start: CUT_TIME, deadline: 5_000, ..base }
+            }
             // Node 1 leads with a lease and can't reach node 2, which is campaigning. When node 1's last link fails,
             // its lease remains valid for a while. If node 2 gets `b` chosen during that time, node 1 serves reads that
             // miss `b`. With leases, no node votes during the first 200 ticks, so node 1 starts its election after
@@ -117,38 +132,29 @@ impl TimedScenario {
                 let reads = (0..100).map(|read| request(isolated_at + 10 * read, 1, &format!("read {read}")));
                 let proposals = (1..10).map(|number| request(isolated_at + 20 * number, 2, "propose b"));
                 let campaigns = [request(205, 1, "campaign"), request(isolated_at, 2, "campaign")];
+
                 let requests = campaigns.into_iter().chain(reads).chain(proposals).collect();
-                (
-                    requests,
-                    vec![(CUT_TIME, 1, NodeSet::only(NodeId(2))), (isolated_at, 1, all_nodes)],
-                    isolated_at,
-                    1_000,
-                )
+                let cuts = vec![(CUT_TIME, 1, NodeSet::only(NodeId(2))), (isolated_at, 1, all_nodes)];
+                Self { requests, cuts, start: isolated_at, ..base }
             }
             // Like L10, but nodes crash at random times, and leases outlast most restarts. Node 3 can restart after it
             // has confirmed node 1's lease, while node 2 is campaigning.
             Mutant::L11 => {
                 let isolated_at = 2_150 + seed % 40;
-                let every = |interval: u64, node, text: &str| {
-                    (0..800 / interval)
-                        .map(|count| request(isolated_at + interval * count, node, text))
-                        .collect::<Vec<_>>()
+                let repeat_every = |interval: u64, node, text: &str| -> Vec<_> {
+                    (0..800 / interval).map(|count| request(isolated_at + interval * count, node, text)).collect()
                 };
-                let first_campaign = vec![request(1_005, 1, "campaign")];
-                let requests =
-                    [first_campaign, every(50, 2, "campaign"), every(10, 2, "propose b"), every(10, 1, "read 1")];
-                (
-                    requests.concat(),
-                    vec![(1_100, 1, NodeSet::only(NodeId(2))), (isolated_at, 1, all_nodes)],
-                    isolated_at,
-                    1_000,
-                )
+
+                let mut requests = vec![request(1_005, 1, "campaign")];
+                requests.extend(repeat_every(50, 2, "campaign"));
+                requests.extend(repeat_every(10, 2, "propose b"));
+                requests.extend(repeat_every(10, 1, "read 1"));
+
+                let cuts = vec![(1_100, 1, NodeSet::only(NodeId(2))), (isolated_at, 1, all_nodes)];
+                Self { requests, cuts, start: isolated_at, ..base }
             }
             _ => unreachable!("{mutant} does not need clocks"),
-        };
-
-        let nodes = if mutant == Mutant::V1 { 5 } else { 3 };
-        Self { mutant, seed, nodes, requests, cuts, start, deadline }
+        }
     }
 
     /// Runs the scenario with the nodes that `make` creates. Returns whether they miss the deadline or violate an
@@ -164,7 +170,7 @@ impl TimedScenario {
             others.without(id).iter().flat_map(move |other| [(at, id, other), (at, other, id)]).collect::<Vec<_>>()
         };
         let schedule = Schedule {
-            quorums: Quorums::majority(NodeSet::first(self.nodes)).expect("the cluster has nodes"),
+            quorums: Quorums::majority(NodeSet::first(self.node_count)).expect("the cluster has nodes"),
             make,
             clock: if self.mutant == Mutant::L11 { slow_clock } else { |_, timer: P::Timer| timer.takes() },
             requests: requests.collect(),
@@ -172,25 +178,31 @@ impl TimedScenario {
             end: ticks(self.start + self.deadline),
         };
 
-        let mut conditions = Conditions::calm(self.nodes.into());
+        let run = simulate_under(&schedule, self.conditions(), self.seed, &mut ());
+        run.violation.is_some() || missing_progress(self.mutant, &run.world).is_some()
+    }
+
+    /// Returns the scenario's link latencies, transmission costs and random crashes.
+    fn conditions(&self) -> Conditions {
+        let mut conditions = Conditions::calm(self.node_count.into());
         let mut rng = ChaCha8Rng::seed_from_u64(self.seed);
         for (from, row) in conditions.latency.iter_mut().enumerate() {
             for (to, latency) in row.iter_mut().enumerate() {
                 let delay = match self.mutant {
-                    Mutant::M11 if from.max(to) == 2 => 1, // node 3's refusal arrives first
+                    Mutant::M11 if from.max(to) == 2 => 1, // node 3 has index 2, and its refusal arrives first
                     Mutant::M12 => 10,
                     _ => rng.random_range(2..=10),
                 };
                 *latency = delay * NANOS_PER_TICK;
             }
         }
+
         conditions.costs.byte = if self.mutant == Mutant::M12 { 10 * NANOS_PER_TICK } else { 0 };
         if self.mutant == Mutant::L11 {
-            conditions.strikes = vec![(Kind::Crashed, 3_000 * NANOS_PER_TICK)];
+            let mean_crash_interval = 3_000 * NANOS_PER_TICK;
+            conditions.strikes = vec![(Kind::Crashed, mean_crash_interval)];
         }
-
-        let run = simulate_under(&schedule, conditions, self.seed, &mut ());
-        run.violation.is_some() || missing_progress(self.mutant, &run.world).is_some()
+        conditions
     }
 }
 

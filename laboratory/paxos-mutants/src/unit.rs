@@ -1,8 +1,8 @@
 //! The unit test layer, in which each check tests one rule by sending a few messages to one node.
 //!
 //! A check inspects the node's effects. A few also inspect its state, using methods that the correct replica and the
-//! mutants share, so the same check works for all of them. Each check has a name, like a test under `cargo test`. One
-//! of this crate's tests runs every check on the correct replicas.
+//! mutants (replicas with one broken rule) share, so the same check works for all of them. Each check has a name, like
+//! a test under `cargo test`. One of this crate's tests runs every check on the correct replicas.
 
 mod cas;
 mod decision;
@@ -52,27 +52,28 @@ fn run_checks(bug: Option<Mutant>) -> Vec<Check> {
         Some("store") => disk::checks(bug),
         Some("kv") => service::checks(bug),
         Some(_) => Vec::new(),
-        None => {
-            let multi = |id, quorums| paxos_multi::Replica::new(id, quorums, paxos_multi::Options::default());
-            let raft = |id, quorums| paxos_raft::Replica::new(id, quorums, paxos_raft::Options::default());
-            [
-                decision::checks(paxos_basic::Replica::new),
-                fast::checks(paxos_fast::Replica::new),
-                cas::checks(paxos_cas::Replica::new),
-                epaxos::checks(paxos_epaxos::Replica::new),
-                log::checks(multi),
-                log::lease_checks(|id, quorums| multi(id, quorums).leased(true)),
-                log::overlapping_read_checks(|id, quorums| multi(id, quorums).tuned(Tuning::SHIPPED)),
-                members::checks(paxos_multi::Replica::new),
-                raft::checks(raft),
-                raft::early_reply_checks(|id, quorums| raft(id, quorums).tuned(Tuning::SHIPPED)),
-                raft::membership_checks(|id, quorums| {
-                    paxos_raft::Replica::new(id, quorums, paxos_raft::Options::default())
-                }),
-                service::checks(None),
-                disk::checks(None),
-            ]
-            .concat()
-        }
+        None => check_correct_replicas(),
     }
+}
+
+fn check_correct_replicas() -> Vec<Check> {
+    let multi = |id, quorums| paxos_multi::Replica::new(id, quorums, paxos_multi::Options::default());
+    let raft = |id, quorums| paxos_raft::Replica::new(id, quorums, paxos_raft::Options::default());
+
+    [
+        decision::checks(paxos_basic::Replica::new),
+        fast::checks(paxos_fast::Replica::new),
+        cas::checks(paxos_cas::Replica::new),
+        epaxos::checks(paxos_epaxos::Replica::new),
+        log::checks(multi),
+        log::lease_checks(|id, quorums| multi(id, quorums).leased(true)),
+        log::overlapping_read_checks(|id, quorums| multi(id, quorums).tuned(Tuning::SHIPPED)),
+        members::checks(paxos_multi::Replica::new),
+        raft::checks(raft),
+        raft::early_reply_checks(|id, quorums| raft(id, quorums).tuned(Tuning::SHIPPED)),
+        raft::membership_checks(|id, quorums| paxos_raft::Replica::new(id, quorums, paxos_raft::Options::default())),
+        service::checks(None),
+        disk::checks(None),
+    ]
+    .concat()
 }

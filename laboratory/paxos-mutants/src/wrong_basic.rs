@@ -107,17 +107,25 @@ impl<V: Value> Wrong<V> {
         out.set_timer(Timer::Retry);
     }
 
-    /// The proposer counts a promise that reports the vote `accepted`, and starts phase 2 once a quorum has promised.
-    fn handle_promise(&mut self, from: NodeId, promised: Ballot, accepted: Option<Vote<V>>, out: &mut Effects<V>) {
+    /// The proposer counts a promise, and starts phase 2 once a quorum has promised.
+    fn handle_promise(
+        &mut self,
+        from: NodeId,
+        promised_ballot: Ballot,
+        reported_vote: Option<Vote<V>>,
+        out: &mut Effects<V>,
+    ) {
         let (Some(ballot), Some(own_value)) = (self.opened, &self.own_value) else { return };
         let Stage::Electing(promised_by, reports) = &mut self.stage else { return };
+
         let updated_promised_by = rules::count_reply(self.bug, Phase::Elect, *promised_by, from);
-        if !rules::promise_counts(self.bug, promised, ballot) || updated_promised_by == *promised_by {
+        let is_duplicate = updated_promised_by == *promised_by;
+        if !rules::should_count_promise(self.bug, promised_ballot, ballot) || is_duplicate {
             return;
         }
 
         *promised_by = updated_promised_by;
-        reports.extend(accepted);
+        reports.extend(reported_vote);
         if rules::is_quorum(self.bug, Phase::Elect, &self.quorums, updated_promised_by) {
             let value = rules::safe_value(self.bug, reports, own_value);
             self.stage = Stage::Proposing(updated_promised_by);
@@ -128,16 +136,20 @@ impl<V: Value> Wrong<V> {
     /// The proposer handles a refusal from an acceptor that has promised the higher ballot `promised`.
     fn handle_refusal(&mut self, ballot: Ballot, promised: Ballot, out: &mut Effects<V>) {
         let is_current = self.stage != Stage::Idle && self.opened == Some(ballot);
-        if is_current && Some(promised) > self.opened.max(self.outbid) {
-            self.outbid = Some(promised);
-            match rules::after_refusal(self.bug) {
-                RefusalReaction::Continue => {}
-                RefusalReaction::ForgetBallot => self.outbid = None,
-                RefusalReaction::GiveUp => self.stage = Stage::Proposing(NodeSet::EMPTY),
-                RefusalReaction::RetryImmediately => return self.open_ballot(out),
-            }
-            out.set_timer(Timer::Retry);
+        let reports_higher_ballot = Some(promised) > self.opened.max(self.outbid);
+        if !is_current || !reports_higher_ballot {
+            return;
         }
+
+        self.outbid = Some(promised);
+        match rules::refusal_reaction(self.bug) {
+            RefusalReaction::Continue => {}
+            RefusalReaction::ForgetBallot => self.outbid = None,
+            // Leaving `Electing` makes the proposer ignore further promises.
+            RefusalReaction::GiveUp => self.stage = Stage::Proposing(NodeSet::EMPTY),
+            RefusalReaction::RetryImmediately => return self.open_ballot(out),
+        }
+        out.set_timer(Timer::Retry);
     }
 
     /// Phase 1b: the acceptor handles a request for a promise.
@@ -150,7 +162,7 @@ impl<V: Value> Wrong<V> {
         if floor != Some(ballot) {
             self.apply_and_persist(Record::Promised(ballot), out);
         } else if self.accepted.as_ref().is_some_and(|vote| vote.ballot == ballot) {
-            return;
+            return; // a delayed `Prepare` for a ballot that is already in phase 2
         }
 
         let accepted = self.accepted.as_ref().map(|vote| rules::reported_vote(self.bug, vote, ballot));
@@ -165,8 +177,8 @@ impl<V: Value> Wrong<V> {
         }
 
         match &self.accepted {
-            Some(previous) if *previous == vote => {}
-            Some(previous) if previous.ballot == ballot => return,
+            Some(previous) if *previous == vote => {} // a duplicate only needs another reply
+            Some(previous) if previous.ballot == ballot => return, // never vote for two values in one ballot
             Some(_) | None => self.apply_and_persist(Record::Accepted(vote.clone()), out),
         }
         self.reply(from, Message::Accepted { ballot, value: vote.value }, out);
@@ -195,7 +207,7 @@ impl<V: Value> Wrong<V> {
         *voters = rules::count_reply(self.bug, Phase::Decide, *voters, from);
 
         let is_quorum = rules::is_quorum(self.bug, Phase::Decide, &self.quorums, *voters);
-        if rules::votes_suffice(self.bug, is_quorum) {
+        if rules::has_enough_votes(self.bug, is_quorum) {
             let others = self.quorums.members().without(self.id);
             if !others.is_empty() {
                 out.send(others, Message::Learn { value: vote.value.clone() });
@@ -230,19 +242,19 @@ impl<V: Value> Process for Wrong<V> {
     type Output = Output<V>;
 
     fn step(&mut self, event: Event<V>, out: &mut Effects<V>) {
-        let records_before = out.records.len();
-        let waiting_before = out.sends_after_sync.len();
+        let earlier_record_count = out.records.len();
+        let earlier_send_count = out.sends_after_sync.len();
         self.handle(event, out);
 
-        // The driver decides which records must be on disk before a promise or a vote is sent. To simulate a buggy
-        // driver, we move this step's messages to the list that doesn't wait for a sync.
+        // The driver decides which records must be on disk before a message is sent. To simulate a buggy driver, we
+        // move this step's messages to the list that doesn't wait for a sync.
         let skips_sync = match rules::barrier(self.bug) {
             Barrier::EveryRecord => false,
-            Barrier::OwnRecord => out.records.len() == records_before,
+            Barrier::OwnRecord => out.records.len() == earlier_record_count,
             Barrier::Nothing => true,
         };
         if skips_sync {
-            out.sends.extend(out.sends_after_sync.drain(waiting_before..));
+            out.sends.extend(out.sends_after_sync.drain(earlier_send_count..));
         }
     }
 
@@ -272,10 +284,11 @@ impl<V: Value> Observed for Wrong<V> {
     type Decree = V;
 
     fn said(&self, message: &Message<V>) -> Option<Fact<V>> {
-        message.fact(match &self.stage {
+        let promised_by = match &self.stage {
             Stage::Idle => NodeSet::EMPTY,
             Stage::Electing(promised_by, _) | Stage::Proposing(promised_by) => *promised_by,
-        })
+        };
+        message.fact(promised_by)
     }
 
     fn told(&self, output: &Output<V>) -> Option<Fact<V>> {

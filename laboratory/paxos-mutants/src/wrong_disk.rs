@@ -71,7 +71,10 @@ impl fmt::Display for DiskEvent {
             Self::Prepare(round) => write!(f, "prepare {round}"),
             Self::Accept(round, value) => write!(f, "accept {round} {value}"),
             Self::Damage(position) => write!(f, "damage {position}"),
-            _ => f.write_str(KEYWORDS.iter().find(|(_, event)| event == self).expect("a word for each event").0),
+            _ => {
+                let (keyword, _) = KEYWORDS.iter().find(|(_, event)| event == self).expect("a word for each event");
+                f.write_str(keyword)
+            }
         }
     }
 }
@@ -96,12 +99,10 @@ impl WrongDisk {
     /// Creates a node with an empty disk. `bug` selects the rule to break.
     #[must_use]
     pub fn new(bug: Option<Mutant>) -> Self {
-        let file_system = FileSystem::default();
-        let node = Some(new_replica());
         Self {
             bug,
-            node,
-            file_system,
+            node: Some(new_replica()),
+            file_system: FileSystem::default(),
             next_sync_fails: false,
             found_corruption: false,
             promised: None,
@@ -113,9 +114,12 @@ impl WrongDisk {
     #[must_use]
     pub fn has_lost_data(&self) -> bool {
         let Some(node) = &self.node else { return false };
-        let promised = node.acceptor().promised();
-        let vote_ballot = node.acceptor().accepted().map(|vote| vote.ballot);
-        promised < self.promised || vote_ballot < self.last_vote.as_ref().map(|vote| vote.ballot)
+        let acceptor = node.acceptor();
+
+        let has_lost_promise = acceptor.promised() < self.promised;
+        let has_lost_vote =
+            acceptor.accepted().map(|vote| vote.ballot) < self.last_vote.as_ref().map(|vote| vote.ballot);
+        has_lost_promise || has_lost_vote
     }
 
     /// The node's replica, or `None` while it is down.
@@ -154,15 +158,7 @@ impl WrongDisk {
         match event {
             DiskEvent::Prepare(round) => self.deliver(Message::Prepare { ballot: ballot(round) }, report),
             DiskEvent::Accept(round, value) => self.deliver(Message::Accept { ballot: ballot(round), value }, report),
-            DiskEvent::Compact => {
-                let records = self.node.as_ref().map(Process::checkpoint).unwrap_or_default();
-                let noun = if records.len() == 1 { "record" } else { "records" };
-                report(format!("the log is replaced by a new file with {} {noun}", records.len()));
-                self.file_system.replace(records);
-                if rules::syncs_directory(self.bug) {
-                    self.file_system.sync_directory();
-                }
-            }
+            DiskEvent::Compact => self.compact(report),
             DiskEvent::FailNextSync => self.next_sync_fails = true,
             DiskEvent::Stop => self.node = None,
             DiskEvent::PowerCut => {
@@ -178,6 +174,17 @@ impl WrongDisk {
         }
     }
 
+    fn compact(&mut self, report: &mut impl FnMut(String)) {
+        let records = self.node.as_ref().map(Process::checkpoint).unwrap_or_default();
+        let noun = if records.len() == 1 { "record" } else { "records" };
+        report(format!("the log is replaced by a new file with {} {noun}", records.len()));
+
+        self.file_system.replace(records);
+        if rules::syncs_directory(self.bug) {
+            self.file_system.sync_directory();
+        }
+    }
+
     /// Does the driver's job: steps the node, writes and syncs its records, and then sends its messages.
     fn deliver(&mut self, message: Message<char>, report: &mut impl FnMut(String)) {
         let Some(node) = &mut self.node else { return };
@@ -188,6 +195,7 @@ impl WrongDisk {
             report(format!("writes {record}"));
             self.file_system.append(record.clone());
         }
+
         if !out.records.is_empty() && !self.sync(report) {
             report("ends: its disk has failed".to_owned());
             self.node = None;

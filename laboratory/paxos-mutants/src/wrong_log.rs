@@ -26,7 +26,7 @@ impl<V: Value> WrongLog<V> {
     #[must_use]
     pub fn with_options(bug: Option<Mutant>, id: NodeId, quorums: Quorums, options: Options) -> Self {
         let replica = Replica::new(id, quorums, options).leased(bug.is_some_and(Mutant::has_leases));
-        Self { bug, quorums, replica, bug_state: BugState::new(options) }
-            .tuned(bug.map_or(Tuning::NONE, Mutant::tuning))
+        let tuning = bug.map_or(Tuning::NONE, Mutant::tuning);
+        Self { bug, quorums, replica, bug_state: BugState::new(options) }.tuned(tuning)
     }
 }

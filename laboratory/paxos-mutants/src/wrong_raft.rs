@@ -21,7 +21,7 @@ impl<V: Value> WrongRaft<V> {
     }
 
     pub(crate) fn with_options(bug: Option<Mutant>, id: NodeId, quorums: Quorums, options: Options) -> Self {
-        Self { bug, quorums, replica: Replica::new(id, quorums, options), bug_state: BugState::new() }
-            .tuned(bug.map_or(Tuning::NONE, Mutant::tuning))
+        let tuning = bug.map_or(Tuning::NONE, Mutant::tuning);
+        Self { bug, quorums, replica: Replica::new(id, quorums, options), bug_state: BugState::new() }.tuned(tuning)
     }
 }

@@ -1,10 +1,11 @@
 //! A wrapper that injects one bug into any protocol's correct replica by altering its inputs or outputs.
 //!
 //! Basic Paxos is small enough to implement a second time, with all its rules in one file. A second implementation of a
-//! log would be as long as the first and could contain unintended bugs, so these mutants wrap the real replica instead.
-//! The wrapper changes only what the broken rule affects: the messages that the node receives or sends, its outputs to
-//! the application, or the records that it reads from its disk. Each protocol keeps these changes in its `rules.rs`. If
-//! no rule is broken, the wrapper changes nothing, and a test checks this at every step.
+//! log would be as long as the first and could contain unintended bugs, so its *mutants* (versions with one broken
+//! rule) wrap the real replica instead. The wrapper changes only what the broken rule affects: the messages that the
+//! node receives or sends, its outputs to the application, or the records that it reads from its disk. Each protocol
+//! keeps these changes in its `rules.rs`. If no rule is broken, the wrapper changes nothing, and a test checks this at
+//! every step.
 
 use std::{borrow::Borrow, collections::VecDeque, hash::Hash};
 
@@ -85,6 +86,7 @@ where
             Event::Request(request) => Event::Request(request.into()),
         };
 
+        // Collect this step's effects separately, so that the hooks can't alter those already in `out`.
         let mut effects = Effects::new();
         let mut events = VecDeque::from(self.alter_event(event, &mut effects));
         while let Some(event) = events.pop_front() {

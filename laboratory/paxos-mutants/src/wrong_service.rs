@@ -1,8 +1,9 @@
 //! The mutants of the key-value store. The broken rule is either in the service or in the log underneath it.
 //!
-//! The mutant wraps the real `paxos_kv::Service` and alters its responses to clients. These changes are in `rules.rs`.
-//! The log can itself be a Multi-Paxos or Raft mutant, which lets tests show how a bug in the log affects clients. S2
-//! is also implemented in the log's wrapper, where it alters the snapshots that the service passes down.
+//! A *mutant* is a version with one broken rule. Here it wraps the real `paxos_kv::Service` and alters its responses to
+//! clients, as defined in `rules.rs`. The log can itself be a Multi-Paxos or Raft mutant, which lets tests show how a
+//! bug in the log affects clients. The mutant S2, whose snapshots omit the responses, is also implemented in the log's
+//! wrapper.
 
 mod rules;
 mod script_request;

@@ -1,4 +1,5 @@
-//! Checks that the documentation's tables and its catalogue of bugs agree with the code.
+//! Checks that the documentation's tables and its catalogue of bugs agree with the *mutants*, the replicas that each
+//! have one broken rule.
 //!
 //! `UPDATE_GOLDEN=1 cargo test -p paxos-mutants --test catalogue` regenerates the catalogue, `docs/src/mistakes.md`,
 //! from the comments in the scripts. Only the text before the first section is written by hand.
@@ -59,8 +60,8 @@ fn book_explains_every_bug() {
 
 /// Formats a mutant's entry in the catalogue. `description` is the comment at the top of its script.
 fn catalogue_entry(mutant: Mutant, description: &str) -> String {
-    let (rule, explanation) = description.split_once("\n\n").expect("a rule and its explanation");
-    let rule = rule.split_once(": ").expect("a name, a colon and a rule").1;
+    let (title, explanation) = description.split_once("\n\n").expect("a rule and its explanation");
+    let (_, rule) = title.split_once(": ").expect("a name, a colon and a rule");
     let (first_letter, rest) = rule.split_at(1);
     let mut text = format!("\n### {mutant}\n\n**{}{rest}**\n{explanation}\n", first_letter.to_uppercase());
 
@@ -93,7 +94,8 @@ const DIAGRAMS_TEMPLATE: &str = "
 </div></div></details>
 ";
 
-/// Splits each row of the Markdown tables in `text` into its cells.
+/// Splits each row of the Markdown tables in `text` into its cells. The first column has index 1, because a row starts
+/// with `|`.
 fn table_rows(text: &str) -> Vec<Vec<String>> {
     let cells = |line: &str| line.split('|').map(|cell| cell.trim().to_owned()).collect();
     text.lines().filter(|line| line.trim_start_matches("//! ").starts_with('|')).map(cells).collect()
@@ -107,7 +109,7 @@ fn mutant_names(cell: &str) -> impl Iterator<Item = &str> {
         word.starts_with(['A', 'B', 'C', 'D', 'E', 'F', 'G', 'J', 'L', 'M', 'R', 'S', 'V'])
             && digits.is_some_and(|digits| !digits.is_empty() && digits.chars().all(|digit| digit.is_ascii_digit()))
     };
-    cell.split(|c: char| !c.is_alphanumeric()).filter(is_name)
+    cell.split(|character: char| !character.is_alphanumeric()).filter(is_name)
 }
 
 #[test]
@@ -141,7 +143,8 @@ fn book_matches_the_kill_matrix() {
 
         let killed = Mutant::all().filter(|mutant| mutant.must_be_killed_by(layer)).count();
         let blind = Mutant::all().filter(|mutant| layer.blind_to(*mutant).is_some()).count();
-        let expected = [killed, Mutant::all().count() - killed - blind, blind];
+        let surviving = Mutant::all().count() - killed - blind;
+        let expected = [killed, surviving, blind];
         let documented = [4, 5, 6].map(|column| leading_number(&row[column]).unwrap_or(0));
         assert_eq!(documented, expected, "{layer}: the mutants that it kills, spares, and is blind to");
     }
@@ -153,15 +156,15 @@ fn book_matches_the_kill_matrix() {
 /// those two, a client asks for the chosen value, and `Wrong` ignores that request.
 #[test]
 fn all_but_two_golden_scripts_replay_with_no_rule_broken() {
-    for (protocol, skipped) in [("basic", 2), ("fast", 0), ("cas", 0), ("epaxos", 0), ("multi", 0), ("raft", 0)] {
+    for (protocol, skipped_count) in [("basic", 2), ("fast", 0), ("cas", 0), ("epaxos", 0), ("multi", 0), ("raft", 0)] {
         let directory = format!("crates/paxos-{protocol}/tests/scripts");
         let files =
             fs::read_dir(workspace_path(&directory)).expect("a folder").map(|entry| entry.expect("an entry").path());
         let scripts = files.map(|file| fs::read_to_string(file).expect("a script"));
-        let without_options = scripts.filter(|text| !text.contains("\noption ")).count();
+        let default_script_count = scripts.filter(|text| !text.contains("\noption ")).count();
 
         let is_candidate = |mutant: &Mutant| mutant.protocol() == protocol && mutant.scenario().is_some();
         let mutant = Mutant::all().find(is_candidate).expect("a mutant of each protocol");
-        assert_eq!(replay_golden_scripts(mutant).replayed, without_options - skipped, "{protocol}");
+        assert_eq!(replay_golden_scripts(mutant).replayed, default_script_count - skipped_count, "{protocol}");
     }
 }

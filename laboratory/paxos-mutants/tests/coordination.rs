@@ -1,7 +1,7 @@
-//! The mutants of the coordination service. Each one wraps the real `Store` or the real `Member`.
+//! The *mutants* of the coordination service. Each one wraps the real `Store` or the real `Member` and breaks one rule.
 //!
-//! A model checker search of `claims::late_expiry` kills the first mutant, a handwritten run kills the second, and
-//! simulations kill the rest. The real service must pass the same search, run and seeds. Run the tests with
+//! A model checker search of `claims::late_expiry` detects the first mutant, a handwritten run detects the second, and
+//! simulations detect the rest. The real service must pass the same search, run and seeds. Run the tests with
 //! `--nocapture` to see how each mutant fails.
 
 use std::ops::Range;
@@ -50,6 +50,7 @@ fn detects_unconfirmed_lease_renewal() {
     let request = |id, call| Choice::Request(n1, paxos_kv::Request::client(id, Request::new(id, call).ask()));
     let ticks = |count| vec![Choice::Fire(n2, Timer::Own(TICK)); count];
 
+    // n1 grants a lease and is cut off. The lease expires under the new leader n2, although n1 is asked to renew it.
     let choices = [
         vec![Choice::Request(n1, Campaign), request(1, Call::Grant(LeaseGrantRequest { ttl: 2, id: 7 }))],
         vec![Choice::Cut(n1, n2), Choice::Cut(n1, n3), Choice::Cut(n2, n1), Choice::Request(n2, Campaign)],
@@ -59,7 +60,8 @@ fn detects_unconfirmed_lease_renewal() {
     ];
 
     for bug in [Bug::None, Bug::UnconfirmedRenewal] {
-        let member = |id| Member::new(Replica::new(id, setting.quorums, OPTIONS), STORE, false);
+        let keeps_history = false;
+        let member = |id| Member::new(Replica::new(id, setting.quorums, OPTIONS), STORE, keeps_history);
         let mut world = World::new(setting, |id| Changed(member(id), bug));
         let mut successes = 0;
         let watch: &mut dyn paxos_sim::Watch<_> = &mut |happening: Happening<'_, Changed<Member, Bug>>| {
@@ -73,7 +75,8 @@ fn detects_unconfirmed_lease_renewal() {
             world.stabilize(watch);
         }
 
-        assert_eq!(world.process(n2).0.store().lease(7), None);
+        let Changed(new_leader, _) = world.process(n2);
+        assert_eq!(new_leader.store().lease(7), None);
         assert_eq!(successes, if bug == Bug::None { 1 } else { 2 }, "only the grant may succeed");
     }
 }
@@ -100,11 +103,11 @@ fn detects_read_before_the_confirmed_slot_is_applied() {
 
 /// Asserts that `mutant` violates `rule` for some seed, and that the real service passes with the first such seed.
 fn assert_killed(mutant: &impl System, rule: &str) {
-    let find_problem = |seed| match simulate(mutant, seed, &mut ()).violation {
+    let find_violation = |seed| match simulate(mutant, seed, &mut ()).violation {
         Some(Violation::Complaint(problem)) if problem.starts_with(rule) => Some((seed, problem)),
         _ => None,
     };
-    let (seed, problem) = (0..100).find_map(find_problem).expect("the mutant survives");
+    let (seed, problem) = (0..100).find_map(find_violation).expect("the mutant survives");
     println!("seed {seed}: {problem}");
 
     assert_eq!(simulate(&coordination(3, with_bug(Bug::None)), seed, &mut ()).violation, None);
@@ -159,15 +162,17 @@ impl Change<Member> for Bug {
         let is_poll = matches!(client_call(&event), Some((_, Call::Poll(_))));
         member.step(event, out);
 
-        if let Some(Output::Answer { reply: poll_reply, .. }) =
-            out.outputs.last_mut().filter(|_| loses_deletions && is_poll)
+        if loses_deletions
+            && is_poll
+            && let Some(Output::Answer { reply: poll_reply, .. }) = out.outputs.last_mut()
             && let Ok(mut events) = decode::<Events>(poll_reply)
         {
             let is_compacted = |kv: &KeyValue| kv.mod_revision == member.store().compacted();
             for response in &mut events.responses {
-                response
-                    .events
-                    .retain(|change| change.kind != event::DELETE || !change.kv.as_ref().is_some_and(is_compacted));
+                response.events.retain(|change| {
+                    let is_lost = change.kind == event::DELETE && change.kv.as_ref().is_some_and(is_compacted);
+                    !is_lost
+                });
             }
             *poll_reply = encode_reply(&events);
         }
@@ -182,25 +187,27 @@ fn client_call(event: &EventOf<Member>) -> Option<(u64, Call)> {
 }
 
 fn encode_reply(response: &impl Encoded) -> Reply {
-    Reply::Found(Found::Value(Some([vec![0], response.encode_to_vec()].concat().into())))
+    let success_tag = 0;
+    let bytes = [vec![success_tag], response.encode_to_vec()].concat();
+    Reply::Found(Found::Value(Some(bytes.into())))
 }
 
 /// A store with the bug [`ANY_BALLOT`] or [`OLD_DEADLINES`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-struct WrongStore<const RULE: u8>(Store);
+struct WrongStore<const BUG: u8>(Store);
 
 /// An `Expire` takes effect even if the leader that proposed it has been replaced.
 const ANY_BALLOT: u8 = 0;
 /// A node that becomes leader again keeps its old deadlines, although other leaders may have renewed the leases.
 const OLD_DEADLINES: u8 = 1;
 
-impl<const RULE: u8> Hosted for WrongStore<RULE> {
+impl<const BUG: u8> Hosted for WrongStore<BUG> {
     fn store(&self) -> &Store {
         &self.0
     }
 }
 
-impl<const RULE: u8> State for WrongStore<RULE> {
+impl<const BUG: u8> State for WrongStore<BUG> {
     type Saving = <Store as State>::Saving;
     type Part = Clerk;
     type Timer = Timer;
@@ -208,18 +215,18 @@ impl<const RULE: u8> State for WrongStore<RULE> {
     fn run_on_node(&mut self, operation: &Operation<&[u8]>, clerk: &mut Clerk, out: &mut Actions<Timer>) -> Outcome {
         let Operation::Custom { command } = operation else { return self.0.run_on_node(operation, clerk, out) };
         let mut request = Request::decode(*command).expect("a request");
-        if let (ANY_BALLOT, Some(Call::Expire(Expire { leader, .. }))) = (RULE, &mut request.call) {
+        if let (ANY_BALLOT, Some(Call::Expire(Expire { leader, .. }))) = (BUG, &mut request.call) {
             *leader = Some(self.0.leader().clone());
         }
 
-        let old_deadlines = clerk.deadlines.clone().filter(|_| RULE == OLD_DEADLINES);
+        let old_deadlines = clerk.deadlines.clone().filter(|_| BUG == OLD_DEADLINES);
         let outcome = self.0.run_on_node(&Operation::Custom { command: &request.encode_to_vec() }, clerk, out);
         clerk.deadlines = clerk.deadlines.take().or(old_deadlines);
         outcome
     }
 
     fn leads(&self, ballot: Option<Ballot>, clerk: &mut Clerk, out: &mut Actions<Timer>) {
-        let old_deadlines = clerk.deadlines.take().filter(|_| RULE == OLD_DEADLINES);
+        let old_deadlines = clerk.deadlines.take().filter(|_| BUG == OLD_DEADLINES);
         self.0.leads(ballot, clerk, out);
         clerk.deadlines = old_deadlines;
     }

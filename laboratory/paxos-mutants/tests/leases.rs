@@ -43,7 +43,7 @@ where
     P: Observed<Record: Serialize + DeserializeOwned, Timer = Timer, Request = Request<char>> + Clone + Eq + Hash,
 {
     let is_stale = |seed: &u64| {
-        let isolated_at = 1_500 + seed % 40;
+        let isolated_at = 1_500 + seed % 40; // at any moment between two heartbeats
         let mut requests = vec![(ms(805), N1, Request::Campaign), (ms(isolated_at), N2, Request::Campaign)];
         for turn in 0..60 {
             requests.push((ms(isolated_at + 10 * turn), N1, Request::Read(turn)));
@@ -73,12 +73,12 @@ fn leases_must_be_limited_by_the_followers_timeouts() {
     let multi = |id, quorums| paxos_multi::Replica::new(id, quorums, paxos_multi::Options::default()).leased(true);
     let raft = |id, quorums| paxos_raft::Replica::new(id, quorums, paxos_raft::Options::default()).leased(true);
 
-    assert_eq!([count_stale_runs(multi, true), count_stale_runs(raft, true)], [0, 0]);
-    assert_eq!(
-        [count_stale_runs(multi, false), count_stale_runs(raft, false)],
-        [40, 40],
-        "the schedule must show the mistake"
-    );
+    let stale_runs = |is_limited| [count_stale_runs(multi, is_limited), count_stale_runs(raft, is_limited)];
+    let with_limited_leases = stale_runs(true);
+    let with_unlimited_leases = stale_runs(false);
+
+    assert_eq!(with_limited_leases, [0, 0]);
+    assert_eq!(with_unlimited_leases, [40, 40], "the schedule must show the mistake");
 }
 
 /// A node that has lost its disk needs a promise from n3, which waits for 800 ms. The other nodes must not elect a new
@@ -90,12 +90,15 @@ fn lost_disk_is_recovered_when_one_node_has_a_longer_timeout() {
         multi(5, replica).mixed(Mix { elections: [(NodeId(3), ms(800)..=ms(1_600))].into(), ..Mix::default() });
 
     let recover_lost_disks = |seed| {
-        let conditions = Conditions { strikes: vec![(Kind::Replaced, 1_000_000_000)], ..Conditions::calm(5) };
+        let mean_interval_ns = 1_000_000_000;
+        let conditions = Conditions { strikes: vec![(Kind::Replaced, mean_interval_ns)], ..Conditions::calm(5) };
         let run = simulate_under(&system, conditions, seed, &mut ());
+
         assert_eq!(run.violation, None, "seed {seed}");
         assert!(NodeSet::first(5).iter().all(|id| !run.world.process(id).acceptor().is_recovering()), "seed {seed}");
         run.counts.of(Kind::Replaced)
     };
 
-    assert!((0..8).map(recover_lost_disks).sum::<u64>() > 0);
+    let lost_disk_count: u64 = (0..8).map(recover_lost_disks).sum();
+    assert!(lost_disk_count > 0);
 }

@@ -1,5 +1,5 @@
-//! Checks that each layer kills the mutants that `src/matrix.rs` assigns to it, and that the *references* (the correct
-//! replicas) survive every layer.
+//! Checks that each test layer *kills* (detects the broken rule of) the mutants that `src/matrix.rs` assigns to it, and
+//! that the *references* (the correct replicas) survive every layer.
 //!
 //! `UPDATE_GOLDEN=1 cargo test -p paxos-mutants` regenerates the scripts and the seeds. Review the changes to these
 //! files before you commit them.
@@ -24,6 +24,10 @@ use paxos_sim::{Bounds, Invariant, Script, World};
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
+// The values of the `inject_bug` parameters.
+const WITH_BUG: bool = true;
+const WITHOUT_BUG: bool = false;
+
 /// The model checker must find each mutant's stored script. With `PAXOS_FULL=1`, the correct replicas must also survive
 /// the same scenarios up to the length of the counterexamples. Without it, the slowest searches are skipped, but
 /// `stored_scripts_expose_their_bugs` still replays their scripts.
@@ -38,20 +42,20 @@ fn checker_finds_each_stored_counterexample() {
         let (counterexample, progress) = shortest_run(*mutant).expect("a mutant of a world");
         CheckerResult { mutant: *mutant, first_violation: None, counterexample, progress }
     });
+
     for CheckerResult { mutant, counterexample, .. } in &results {
         let run = counterexample.as_ref().unwrap_or_else(|| panic!("{mutant} survived its scenario"));
         println!("{mutant:<6} {:>8} choices", run.choices);
-        assert_matches_stored_script(
-            *mutant,
-            &replay_with_mutant(*mutant, &run.script, true).expect("the run that was found can be replayed").text,
-        );
+        let replayed =
+            replay_with_mutant(*mutant, &run.script, WITH_BUG).expect("the run that was found can be replayed");
+        assert_matches_stored_script(*mutant, &replayed.text);
     }
 
     if is_full_run() {
         results.sort_by_key(|result| result.mutant.scenario());
-        let by_scenario = results.chunk_by(|one, next| one.mutant.scenario() == next.mutant.scenario());
-        for reference in on_all_cores(&by_scenario.collect::<Vec<_>>(), |group| model_check_references(group)).concat()
-        {
+        let by_scenario: Vec<_> =
+            results.chunk_by(|one, next| one.mutant.scenario() == next.mutant.scenario()).collect();
+        for reference in on_all_cores(&by_scenario, |group| model_check_references(group)).concat() {
             assert!(reference.survived(), "{reference:?}");
         }
     }
@@ -109,7 +113,10 @@ fn survival_reason(mutant: Mutant, layer: Layer, seeds: &BTreeMap<String, u64>) 
     }
 
     let Some(seed) = seeds.get(&format!("{mutant} {layer}")) else { return Some(STALE_SEED_HELP.to_owned()) };
-    match (failure_with_seed(*seed, mutant, true, layer), failure_with_seed(*seed, mutant, false, layer)) {
+    let mutant_failure = failure_with_seed(*seed, mutant, WITH_BUG, layer);
+    let reference_failure = failure_with_seed(*seed, mutant, WITHOUT_BUG, layer);
+
+    match (mutant_failure, reference_failure) {
         (None, _) => Some(format!("it survives seed {seed}; {STALE_SEED_HELP}")),
         (_, Some(failure)) => Some(format!("the reference dies, too, by seed {seed}: {failure}")),
         (Some(failure), None) if !is_known_failure(&failure) => {
@@ -179,11 +186,12 @@ fn assert_matches_stored_script(mutant: Mutant, script: &str) {
 fn stored_scripts_expose_their_bugs() {
     for mutant in Mutant::all() {
         let result =
-            replay_with_mutant(mutant, mutant.script(), true).unwrap_or_else(|error| panic!("{mutant}: {error}"));
+            replay_with_mutant(mutant, mutant.script(), WITH_BUG).unwrap_or_else(|error| panic!("{mutant}: {error}"));
 
         let body = result.text.find("\nprotocol ").map_or("", |header_start| &result.text[header_start + 1..]);
         let description = mutant.description();
         assert!(description.starts_with(&format!("{mutant}: ")), "{description}");
+
         let comment: String =
             description.lines().map(|line| format!("# {line}").trim_end().to_owned() + "\n").collect();
         match mutant.exposure() {
@@ -203,16 +211,15 @@ fn stored_scripts_expose_their_bugs() {
         // Replay the script with the correct replica. Most scripts stop early, because the correct replica doesn't send
         // the message that the next command delivers. `the_kill_matrix` checks that nothing is violated up to that
         // point.
-        if replay_with_mutant(mutant, mutant.script(), false).is_ok()
-            && matches!(mutant.exposure(), Exposure::Search(..))
-        {
+        let replays_to_end = replay_with_mutant(mutant, mutant.script(), WITHOUT_BUG).is_ok();
+        if replays_to_end && matches!(mutant.exposure(), Exposure::Search(..)) {
             use Mutant::*;
+            let may_replay_to_end = [
+                A1, A2, M7, M8, M9, M9b, F1, M14, M15, M16, M17, L6, L12, L13, R3, R4, R6, R7, R8, R9, C2, G1, G7, G8,
+                J1, J2, J3, E1, E2, E5, E10, E11,
+            ];
             assert!(
-                [
-                    A1, A2, M7, M8, M9, M9b, F1, M14, M15, M16, M17, L6, L12, L13, R3, R4, R6, R7, R8, R9, C2, G1, G7,
-                    G8, J1, J2, J3, E1, E2, E5, E10, E11
-                ]
-                .contains(&mutant),
+                may_replay_to_end.contains(&mutant),
                 "{mutant}: a wrong acceptor, proposer or driver sends a message that the correct one does not send. So \
                  the script stops, unless the mistake is in a learner or in an answer, or comes at the very end"
             );
@@ -220,7 +227,8 @@ fn stored_scripts_expose_their_bugs() {
     }
 }
 
-/// If a claim's bounds excluded every stale read, it would hold even with a broken rule for reads.
+/// A *claim* is a model checker search that the project relies on. If its bounds excluded every stale read, it would
+/// hold even with a broken rule for reads.
 #[test]
 fn claims_about_reads_detect_stale_reads() {
     fn finds_stale_read<P: Checkable<Request = Request<char>>>(
@@ -231,16 +239,15 @@ fn claims_about_reads_detect_stale_reads() {
         let (Protocol::Partitioned(bounds) | Protocol::RaftPartitioned(bounds)) = &claim.protocol else {
             panic!("{claim_name}")
         };
+
         let world = World::new(claim.setting, |id| Changed(make(id, claim.setting.quorums), OneWayPartition(id)));
         let verdict = check(&world, bounds, &Limits::default(), |_| {}).verdict;
         matches!(verdict, Verdict::Violated { invariant: Invariant::FreshReads, .. })
     }
 
     for mutant in [Mutant::L12, Mutant::L13] {
-        assert!(
-            finds_stale_read("shipped-read-short", |id, quorums| WrongLog::new(Some(mutant), id, quorums)),
-            "{mutant}"
-        );
+        let multi = |id, quorums| WrongLog::new(Some(mutant), id, quorums);
+        assert!(finds_stale_read("shipped-read-short", multi), "{mutant}");
     }
 
     let raft = |id, quorums| WrongRaft::new(Some(Mutant::R7), id, quorums).tuned(Tuning::SHIPPED);
@@ -258,7 +265,7 @@ fn reads_and_writes_reveal_a_lost_change() {
              deliver n2 n1 Promise\ndeliver n1 n2 Accept\ndeliver n2 n1 Accepted\nrequest n2 x append b\nstabilize\n\
              request n1 x {next_operation}\nstabilize\n"
         );
-        let result = replay_with_mutant(Mutant::C3, &script, true).expect("the script can be replayed");
+        let result = replay_with_mutant(Mutant::C3, &script, WITH_BUG).expect("the script can be replayed");
         assert!(result.text.contains("violates ChosenStaysChosen"), "{}", result.text);
     }
 }
@@ -271,6 +278,7 @@ fn checker_finds_bugs_from_script_prefixes_with_five_nodes() {
     for mutant in [Mutant::E3, Mutant::E4, Mutant::E6, Mutant::E7, Mutant::E12] {
         let lines: Vec<_> = mutant.script().lines().collect();
         let prefix_len = lines.iter().rposition(|line| line.starts_with("cut ")).expect("a node is cut off") + 1;
+
         let requests = lines[prefix_len..].iter().filter_map(|line| line.strip_prefix("request n")?.split_once(' '));
         let requests = requests.map(|(id, request)| (NodeId(id.parse().unwrap()), request.parse().unwrap())).collect();
         let bounds = Bounds { duplicates: (mutant == Mutant::E7).into(), ..Bounds::requests(requests) };

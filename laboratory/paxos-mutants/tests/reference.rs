@@ -1,5 +1,6 @@
-//! Checks that the mutants' replicas behave exactly like the correct replicas when no rule is broken. The tests run
-//! both side by side, in all runs up to a given length, and compare the effects of every step.
+//! Checks that the replicas of the *mutants*, which can each break one rule, behave exactly like the correct replicas
+//! when no rule is broken. The tests run both side by side, in all runs up to a given length, and compare the effects
+//! of every step.
 
 use std::{
     fmt::{Debug, Display},
@@ -23,7 +24,16 @@ fn assert_same<T: PartialEq + Debug>(left: T, right: T) -> T {
 /// Runs the correct replica `R` and the mutant `W` as one node. Both receive the same events and must produce the same
 /// effects.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Lockstep<R, W>(R, W);
+struct Lockstep<R, W> {
+    reference: R,
+    mutant: W,
+}
+
+impl<R, W> Lockstep<R, W> {
+    const fn new(reference: R, mutant: W) -> Self {
+        Self { reference, mutant }
+    }
+}
 
 impl<R: Process, W> Process for Lockstep<R, W>
 where
@@ -38,8 +48,8 @@ where
     fn step(&mut self, event: EventOf<R>, out: &mut EffectsOf<R>) {
         let mut reference_effects = Effects::new();
         let mut mutant_effects = Effects::new();
-        self.0.step(event.clone(), &mut reference_effects);
-        self.1.step(event.clone(), &mut mutant_effects);
+        self.reference.step(event.clone(), &mut reference_effects);
+        self.mutant.step(event.clone(), &mut mutant_effects);
 
         assert_eq!(reference_effects, mutant_effects, "they differ on {event:?}");
         assert!(out.is_empty(), "each step begins without effects");
@@ -47,12 +57,12 @@ where
     }
 
     fn replay(&mut self, record: R::Record) {
-        self.0.replay(record.clone());
-        self.1.replay(record);
+        self.reference.replay(record.clone());
+        self.mutant.replay(record);
     }
 
     fn checkpoint(&self) -> Vec<R::Record> {
-        assert_same(self.0.checkpoint(), self.1.checkpoint())
+        assert_same(self.reference.checkpoint(), self.mutant.checkpoint())
     }
 }
 
@@ -68,11 +78,11 @@ where
     const HAS_OWNERS: bool = R::HAS_OWNERS;
 
     fn said(&self, message: &R::Message) -> Option<Fact<R::Decree>> {
-        assert_same(self.0.said(message), self.1.said(message))
+        assert_same(self.reference.said(message), self.mutant.said(message))
     }
 
     fn told(&self, output: &R::Output) -> Option<Fact<R::Decree>> {
-        assert_same(self.0.told(output), self.1.told(output))
+        assert_same(self.reference.told(output), self.mutant.told(output))
     }
 
     fn wanted(request: &R::Request) -> Option<R::Decree> {
@@ -92,23 +102,23 @@ where
     }
 
     fn first_members(&self) -> Option<String> {
-        assert_same(self.0.first_members(), self.1.first_members())
+        assert_same(self.reference.first_members(), self.mutant.first_members())
     }
 
     fn change_of_members(&self, value: &R::Decree) -> Option<String> {
-        assert_same(self.0.change_of_members(value), self.1.change_of_members(value))
+        assert_same(self.reference.change_of_members(value), self.mutant.change_of_members(value))
     }
 
     fn without_memory(&self, incarnation: u64) -> Option<Self> {
-        Some(Self(self.0.without_memory(incarnation)?, self.1.without_memory(incarnation)?))
+        Some(Self::new(self.reference.without_memory(incarnation)?, self.mutant.without_memory(incarnation)?))
     }
 
     fn memory(&self) -> Memory<R::Decree> {
-        assert_same(self.0.memory(), self.1.memory())
+        assert_same(self.reference.memory(), self.mutant.memory())
     }
 
     fn memory_of(&self, first: Slot, last: Slot) -> Memory<R::Decree> {
-        self.0.memory_of(first, last)
+        self.reference.memory_of(first, last)
     }
 
     fn is_searched(timer: R::Timer) -> bool {
@@ -125,34 +135,37 @@ where
 fn compare_replicas(mutant: Mutant, bug: Option<Mutant>, depth: usize) -> bool {
     match mutant.protocol() {
         "basic" => search(mutant, depth, |id, quorums| {
-            Lockstep(paxos_basic::Replica::<char>::new(id, quorums), Wrong::new(bug, id, quorums))
+            Lockstep::new(paxos_basic::Replica::<char>::new(id, quorums), Wrong::new(bug, id, quorums))
         }),
         "fast" => search(mutant, depth, |id, quorums| {
-            Lockstep(paxos_fast::Replica::<char>::new(id, quorums), WrongFast::new(bug, id, quorums))
+            Lockstep::new(paxos_fast::Replica::<char>::new(id, quorums), WrongFast::new(bug, id, quorums))
         }),
         "cas" => search(mutant, depth, |id, quorums| {
-            Lockstep(paxos_cas::Replica::<char, Edit, Vec<Edit>>::new(id, quorums), WrongCas::new(bug, id, quorums))
+            Lockstep::new(
+                paxos_cas::Replica::<char, Edit, Vec<Edit>>::new(id, quorums),
+                WrongCas::new(bug, id, quorums),
+            )
         }),
         "epaxos" => search(mutant, depth, |id, quorums| {
-            Lockstep(paxos_epaxos::Replica::new(id, quorums), WrongEpaxos::new(bug, id, quorums))
+            Lockstep::new(paxos_epaxos::Replica::new(id, quorums), WrongEpaxos::new(bug, id, quorums))
         }),
         "multi" if mutant.changes_members() => search(mutant, depth, |id, quorums| {
             let window = mutant.scenario().and_then(|scenario| scenario.window()).expect("a window");
             let options = paxos_multi::Options { window, ..paxos_multi::Options::default() };
             let replica = paxos_multi::Replica::<String>::new(id, quorums, options);
-            Lockstep(replica.with_changes(), WrongLog::with_options(bug, id, quorums, options).with_changes())
+            Lockstep::new(replica.with_changes(), WrongLog::with_options(bug, id, quorums, options).with_changes())
         }),
         "multi" => search(mutant, depth, |id, quorums| {
             let replica = paxos_multi::Replica::<char>::new(id, quorums, paxos_multi::Options::default());
-            Lockstep(replica.tuned(mutant.tuning()), WrongLog::new(bug, id, quorums).tuned(mutant.tuning()))
+            Lockstep::new(replica.tuned(mutant.tuning()), WrongLog::new(bug, id, quorums).tuned(mutant.tuning()))
         }),
         _ if mutant.changes_members() => search(mutant, depth, |id, quorums| {
             let replica = paxos_raft::Replica::<String>::new(id, quorums, paxos_raft::Options::default());
-            Lockstep(replica.with_changes(), WrongRaft::new(bug, id, quorums).with_changes())
+            Lockstep::new(replica.with_changes(), WrongRaft::new(bug, id, quorums).with_changes())
         }),
         _ => search(mutant, depth, |id, quorums| {
             let replica = paxos_raft::Replica::<char>::new(id, quorums, paxos_raft::Options::default());
-            Lockstep(replica.tuned(mutant.tuning()), WrongRaft::new(bug, id, quorums).tuned(mutant.tuning()))
+            Lockstep::new(replica.tuned(mutant.tuning()), WrongRaft::new(bug, id, quorums).tuned(mutant.tuning()))
         }),
     }
 }
@@ -180,7 +193,8 @@ fn single_decree_replicas_match_with_no_rule_broken() {
         (Mutant::F1, usize::MAX, "Fast Paxos with one proposer"),
         (Mutant::F2, 9, "Fast Paxos with a collision"),
     ] {
-        assert_eq!(compare_replicas(mutant, None, depth), depth == usize::MAX, "{description}");
+        let is_exhaustive = compare_replicas(mutant, None, depth);
+        assert_eq!(is_exhaustive, depth == usize::MAX, "{description}");
     }
 }
 
@@ -193,7 +207,8 @@ fn logs_and_registers_match_with_no_rule_broken() {
             "raft" => 10,
             _ => continue,
         };
-        assert!(!compare_replicas(mutant, None, depth), "the scenario of {mutant} has longer runs");
+        let is_exhaustive = compare_replicas(mutant, None, depth);
+        assert!(!is_exhaustive, "the scenario of {mutant} has longer runs");
     }
 }
 

@@ -1,8 +1,8 @@
 //! Checks the traces of runs against Lamport's specification, `Paxos.tla`.
 //!
 //! `paxos-judge` checks every step of a trace, and shares no code with the simulated cluster that wrote it. Traces of
-//! Basic Paxos must pass, and a mutant's traces must fail if it breaks a rule of the specification. The tests in
-//! `paxos-models` check the traces of Multi-Paxos.
+//! Basic Paxos must pass. The traces of a *mutant* (a replica with a bug, such as M3c) must fail if it breaks a rule of
+//! the specification. The tests in `paxos-models` check the traces of Multi-Paxos.
 
 use std::ops::Range;
 
@@ -36,7 +36,8 @@ where
         trace.begin(seed);
         // Don't check any invariants during the run, because the trace alone must expose the bug.
         let mut world = World::new(setting, |id| make(id, setting.quorums));
-        Random::new(seed).run(&mut world, &bounds, &[], 400, &mut Vec::new(), &mut trace);
+        let max_choices = 400;
+        Random::new(seed).run(&mut world, &bounds, &[], max_choices, &mut Vec::new(), &mut trace);
     }
 
     let text = trace.finish().expect("writing to memory");
@@ -51,8 +52,8 @@ where
 
 #[test]
 fn specification_allows_every_trace_of_the_correct_replica() {
-    let lines = check_runs(0..500, Replica::new);
-    assert!(lines.expect("the specification allows every line") > 5_000, "the trace has too few lines");
+    let line_count = check_runs(0..500, Replica::new);
+    assert!(line_count.expect("the specification allows every line") > 5_000, "the trace has too few lines");
 }
 
 #[test]

@@ -22,17 +22,20 @@ pub(crate) fn check_decision_histories(
     bug: Option<Mutant>,
     seeds: Range<u64>,
 ) -> Option<(u64, String)> {
-    visit(scenario.protocol, bug, &Options::default(), OnlyMutantProtocols(HistoryCheck(scenario, seeds)))
+    visit(scenario.protocol, bug, &Options::default(), OnlyMutantProtocols(HistoryCheck { scenario, seeds }))
 }
 
 /// A visitor that checks the client history of each seed in the range.
-struct HistoryCheck(Scenario, Range<u64>);
+struct HistoryCheck {
+    scenario: Scenario,
+    seeds: Range<u64>,
+}
 
 impl Visitor<char> for HistoryCheck {
     type Output = Option<(u64, String)>;
 
     fn any<P: Subject>(self, make: impl Make<P>) -> Self::Output {
-        let Self(scenario, seeds) = self;
+        let Self { scenario, seeds } = self;
         first_failing_seed(seeds, |seed| record_history(seed, scenario.random_world(make)))
     }
 }
@@ -42,7 +45,7 @@ fn record_history<P: Subject>(seed: u64, mut world: World<P>) -> Vec<Call> {
     let mut time = 0;
     let mut calls = Vec::<Call>::new();
 
-    let mut watch = |happening: Happening<'_, P>| {
+    let mut record_event = |happening: Happening<'_, P>| {
         time += 1;
         match happening {
             Happening::Asked(id, request) => {
@@ -58,7 +61,9 @@ fn record_history<P: Subject>(seed: u64, mut world: World<P>) -> Vec<Call> {
         }
     };
 
-    targeted_events::run_decision(seed, &mut world, (&[], false), &mut watch);
+    let no_invariants = &[];
+    let propose_twice = false;
+    targeted_events::run_decision(seed, &mut world, (no_invariants, propose_twice), &mut record_event);
     calls
 }
 
@@ -72,7 +77,10 @@ fn pending_proposal(id: NodeId, value: &impl ToString, invoked_at: u64) -> Call 
 fn complete_call(call: &mut Call, chosen: &impl ToString, returned_at: u64) {
     call.end = End::Returned(returned_at);
     if let Action::CompareAndSwap { value, swapped, before, .. } = &mut call.action {
-        *swapped = *value == chosen.to_string();
-        before.value = Some((!*swapped).then(|| chosen.to_string()));
+        let chosen_text = chosen.to_string();
+        *swapped = *value == chosen_text;
+        // If the swap succeeded, the register was empty. Otherwise it already held the chosen value.
+        let previous_value = if *swapped { None } else { Some(chosen_text) };
+        before.value = Some(previous_value);
     }
 }

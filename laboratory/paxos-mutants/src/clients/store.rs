@@ -27,15 +27,24 @@ pub(crate) fn check_store_histories(protocol: &str, bug: Option<Mutant>, seeds: 
             // disabled because they would end the run before a client received an incorrect response. Short runs let us
             // try more seeds, and their histories are fast to check.
             let registers = simulated::cas(3, |id, quorums| WrongCas::new(bug, id, quorums));
-            let registers = registers.without_invariants(1_000);
+            let max_choices = 1_000;
+            let registers = registers.without_invariants(max_choices);
             first_failing_seed(seeds, |seed| timed::simulate(&registers, seed, &mut ()).load.history())
         }
         "epaxos" => first_failing_seed(seeds, |seed| {
-            let system = simulated::epaxos(3 + 2 * (seed % 2) as u8, |id, quorums| WrongEpaxos::new(bug, id, quorums));
-            timed::simulate(&system.without_invariants(1_500), seed, &mut ()).load.history()
+            let node_count = if seed.is_multiple_of(2) { 3 } else { 5 };
+            let max_choices = 1_500;
+            let system = simulated::epaxos(node_count, |id, quorums| WrongEpaxos::new(bug, id, quorums));
+            timed::simulate(&system.without_invariants(max_choices), seed, &mut ()).load.history()
         }),
-        "raft" => first_failing_seed(seeds, |seed| run_store::<WrongRaft<Batch>>(seed, bug).1.into_calls()),
-        _ => first_failing_seed(seeds, |seed| run_store::<WrongLog<Batch>>(seed, bug).1.into_calls()),
+        "raft" => first_failing_seed(seeds, |seed| {
+            let (_, history) = run_store::<WrongRaft<Batch>>(seed, bug);
+            history.into_calls()
+        }),
+        _ => first_failing_seed(seeds, |seed| {
+            let (_, history) = run_store::<WrongLog<Batch>>(seed, bug);
+            history.into_calls()
+        }),
     }
 }
 
@@ -46,7 +55,8 @@ pub(crate) fn find_diverging_states(bug: Option<Mutant>, mut seeds: Range<u64>) 
         let mut digest_by_applied_slot = BTreeMap::new();
         cluster_nodes(*seed).iter().any(|id| {
             let machine = world.process(id).service().machine();
-            *digest_by_applied_slot.entry(machine.applied()).or_insert(machine.digest()) != machine.digest()
+            let first_digest = *digest_by_applied_slot.entry(machine.applied()).or_insert(machine.digest());
+            first_digest != machine.digest()
         })
     })
 }
@@ -123,7 +133,7 @@ impl History {
     }
 }
 
-/// Tokens that differ by a multiple of this number are retries of the same operation.
+/// A token identifies one request. Tokens that differ by a multiple of this number are retries of the same operation.
 const RETRY_TOKEN_STEP: u64 = 100;
 /// Commands with this operation ID or a higher one are sent only once, to one node.
 const FIRST_SINGLE_ATTEMPT_ID: u64 = 50;
@@ -131,6 +141,8 @@ const FIRST_SINGLE_ATTEMPT_ID: u64 = 50;
 /// The number of turns in a run. A turn consists of random choices, which may be followed by a targeted event.
 const TURNS: usize = 12;
 const CHOICES_PER_TURN: usize = 50;
+/// The maximum number of choices for electing a leader once the faults stop, and again for the final read.
+const MAX_HEALING_CHOICES: usize = 2_000;
 
 const fn operation_id(token: u64) -> u64 {
     token % RETRY_TOKEN_STEP
@@ -159,11 +171,13 @@ fn to_call(client: u64, request: &Ask, reply: Option<&Reply>, invoked_at: u64, e
 /// a final read.
 fn run_store<L: LogReplica>(seed: u64, bug: Option<Mutant>) -> (World<WrongService<L>>, History) {
     let setting = Setting::new(Quorums::majority(cluster_nodes(seed)).expect("the cluster has nodes"));
-    let mut world = store_world_with_log(bug, setting, !seed.is_multiple_of(4));
+    let takes_snapshots = !seed.is_multiple_of(4);
+    let mut world = store_world_with_log(bug, setting, takes_snapshots);
     let mut history = History::default();
     let mut watch = |happening: Happening<'_, WrongService<L>>| history.record(&happening);
     let mut random = Random::new(seed).ticking();
 
+    // Elect node 1 and open one session per client.
     for request in ["campaign", "0 open", "1 open", "2 open"] {
         world.apply(&Choice::Request(NodeId(1), parse_request(request)), &mut ());
         world.stabilize(&mut ());
@@ -178,17 +192,22 @@ fn run_store<L: LogReplica>(seed: u64, bug: Option<Mutant>) -> (World<WrongServi
 
     for turn in 1..=TURNS {
         // Spread the requests over the whole run.
-        let requests = full_bounds.requests[..full_bounds.requests.len() * turn / TURNS].to_vec();
-        random.run(&mut world, &Bounds { requests, ..full_bounds }, &[], CHOICES_PER_TURN, &mut Vec::new(), &mut watch);
+        let request_count = full_bounds.requests.len() * turn / TURNS;
+        let bounds = Bounds { requests: full_bounds.requests[..request_count].to_vec(), ..full_bounds };
+        random.run(&mut world, &bounds, &[], CHOICES_PER_TURN, &mut Vec::new(), &mut watch);
+
         let leader = find_leader(&world);
         targeted_events::inject_log_events((seed, turn), &mut world, leader, &mut watch);
     }
 
-    random.heal(&mut world, |world| find_leader(world).is_some(), &[], 2_000, &mut Vec::new(), &mut watch);
+    let has_leader = |world: &World<WrongService<L>>| find_leader(world).is_some();
+    random.heal(&mut world, has_leader, &[], MAX_HEALING_CHOICES, &mut Vec::new(), &mut watch);
+
     if let Some(id) = find_leader(&world) {
-        world.apply(&Choice::Request(id, parse_request(format_args!("{} get k", RETRY_TOKEN_STEP - 1))), &mut watch);
+        let unused_token = RETRY_TOKEN_STEP - 1;
+        world.apply(&Choice::Request(id, parse_request(format_args!("{} get k", unused_token))), &mut watch);
         let has_no_pending_reads = |world: &World<WrongService<L>>| world.process(id).service().status().reads == 0;
-        random.heal(&mut world, has_no_pending_reads, &[], 2_000, &mut Vec::new(), &mut watch);
+        random.heal(&mut world, has_no_pending_reads, &[], MAX_HEALING_CHOICES, &mut Vec::new(), &mut watch);
     }
     (world, history)
 }
@@ -200,18 +219,18 @@ const fn cluster_nodes(seed: u64) -> NodeSet {
 }
 
 /// Creates a simulated cluster that runs the key-value store, with one command per batch. `bug` selects the rule to
-/// break. The nodes take snapshots early if `snapshots` is true, and never otherwise.
+/// break. The nodes take snapshots early if `takes_snapshots` is true, and never otherwise.
 #[must_use]
-pub fn store_world(bug: Option<Mutant>, setting: Setting, snapshots: bool) -> World<WrongService> {
-    store_world_with_log(bug, setting, snapshots)
+pub fn store_world(bug: Option<Mutant>, setting: Setting, takes_snapshots: bool) -> World<WrongService> {
+    store_world_with_log(bug, setting, takes_snapshots)
 }
 
 fn store_world_with_log<L: LogReplica>(
     bug: Option<Mutant>,
     setting: Setting,
-    snapshots: bool,
+    takes_snapshots: bool,
 ) -> World<WrongService<L>> {
-    let compact_after = if snapshots { 60 } else { u64::MAX };
+    let compact_after = if takes_snapshots { 60 } else { u64::MAX };
     let options = Options { pipeline: 2, batch_commands: 1, compact_after, ..Options::default() };
     World::new(setting, |id| WrongService::with_log(bug, id, setting.quorums, options))
 }
@@ -225,22 +244,22 @@ fn store_world_with_log<L: LogReplica>(
 ///
 /// Clients never acknowledge a response, because responses can be lost in these runs.
 fn faults_and_requests(seed: u64) -> Bounds<ScriptRequest> {
-    let pick_node = |number: u64| NodeId(((seed + number) % 3 + 1) as u8);
+    let pick_node = |offset: u64| NodeId(((seed + offset) % 3 + 1) as u8);
     let mut requests: Vec<_> = (1..=3).map(|node| (NodeId(node), parse_request("campaign"))).collect();
-    let mut add_request = |to, text: String| requests.push((pick_node(to), parse_request(text)));
+    let mut add_request = |node_offset, text: String| requests.push((pick_node(node_offset), parse_request(text)));
 
-    for number in 0..6 {
-        let session = number % 3 + 1;
-        let sequence = number / 3;
-        let single_attempt_token = FIRST_SINGLE_ATTEMPT_ID + number;
-        let first_read_token = 6 + 2 * number;
+    for command_index in 0..6 {
+        let session = command_index % 3 + 1;
+        let sequence = command_index / 3;
+        let single_attempt_token = FIRST_SINGLE_ATTEMPT_ID + command_index;
+        let first_read_token = 6 + 2 * command_index;
 
         for attempt in 0..3 {
-            let token = number + RETRY_TOKEN_STEP * attempt;
-            add_request(number + attempt, format!("{token} append k {number}. as {session}.{sequence}"));
+            let token = command_index + RETRY_TOKEN_STEP * attempt;
+            add_request(command_index + attempt, format!("{token} append k {command_index}. as {session}.{sequence}"));
         }
         add_request(
-            number,
+            command_index,
             format!("{single_attempt_token} append k {single_attempt_token}. as {session}.{}", 2 + sequence),
         );
         for token in [first_read_token, first_read_token + 1] {

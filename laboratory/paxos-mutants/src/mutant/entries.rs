@@ -1,4 +1,5 @@
-//! The list of all mutants, and the scenarios that expose their bugs.
+//! The list of all mutants (replicas with one broken rule), and the scenarios that expose their bugs. Requests are
+//! pairs of a node's number and a request in script syntax. Nodes are written as n1, n2 and so on.
 
 use paxos_messages::Tuning;
 use paxos_sim::Invariant::{
@@ -50,6 +51,8 @@ const READ_AT_OLD_LEADER: Requests = &[(1, "campaign"), (2, "campaign"), (2, "pr
 /// Like `READ_AT_OLD_LEADER`, but a client also reads at node 1 before the second election.
 const TWO_READS_AT_OLD_LEADER: Requests =
     &[(1, "campaign"), (1, "read 1"), (2, "campaign"), (2, "propose b"), (1, "read 2")];
+/// Node 1 starts an election and proposes `a`. Then a client reads at node 1.
+const PROPOSE_THEN_READ: Requests = &[(1, "campaign"), (1, "propose a"), (1, "read 1")];
 
 /// Node 1 makes itself the only voter.
 const SHRINK_TO_LEADER: Requests = &[(1, "campaign"), (1, "propose members 1: n1")];
@@ -88,7 +91,7 @@ const fn raft(requests: Requests) -> Scenario {
 }
 
 /// The same scenario, with the tuning that real nodes use.
-const fn shipped(scenario: Scenario) -> Scenario {
+const fn with_shipped_tuning(scenario: Scenario) -> Scenario {
     Scenario { tuning: Tuning::SHIPPED, ..scenario }
 }
 
@@ -199,8 +202,8 @@ mutants! {
     L8 => StoredRun(Scenario { crash: Crash::AnyMoment, ..multi(N3_TAKES_OVER) }, OneValuePerBallot),
     L9 => Search(multi(READ_AT_OLD_LEADER), FreshReads),
     // Reads whose confirmation rounds overlap, as they do in a real node.
-    L12 => Search(shipped(multi(READ_AT_OLD_LEADER)), FreshReads),
-    L13 => Search(shipped(multi(TWO_READS_AT_OLD_LEADER)), FreshReads),
+    L12 => Search(with_shipped_tuning(multi(READ_AT_OLD_LEADER)), FreshReads),
+    L13 => Search(with_shipped_tuning(multi(TWO_READS_AT_OLD_LEADER)), FreshReads),
 
     // Membership changes in Multi-Paxos.
     G1 => Search(reconfigurable(3, SHRINK_TO_LEADER), OnlyChosenIsLearned),
@@ -226,7 +229,7 @@ mutants! {
     // This bug is in the early replies that a real node sends during a sync. The read makes the leader send a
     // heartbeat.
     R9 => Search(
-        Scenario { crash: Crash::AnyMoment, ..shipped(raft(&[(1, "campaign"), (1, "propose a"), (1, "read 1")])) },
+        Scenario { crash: Crash::AnyMoment, ..with_shipped_tuning(raft(PROPOSE_THEN_READ)) },
         DurableBeforeVote
     ),
 

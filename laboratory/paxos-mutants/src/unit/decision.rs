@@ -1,4 +1,4 @@
-//! Unit checks for Basic Paxos. They run on node 1.
+//! Unit checks for Basic Paxos. Each sends a few messages to node 1, and yields its name and whether it passed.
 
 use paxos_basic::Replica;
 use paxos_messages::{
@@ -76,31 +76,32 @@ fn acceptor_checks<P: SameInterfaceAs<Replica<char>>>(make: &impl Fn(NodeId, Quo
     voter.receive(2, accept(HIGH_BALLOT, 'b'));
     let refuses_prepare = voter.receive(3, prepare(LOW_BALLOT)).has_sent(is_refusal);
     let refuses_accept = voter.receive(3, accept(LOW_BALLOT, 'a')).has_sent(is_refusal);
+
     let next_ballot = ballot(3, 2);
     let reports_vote = voter
         .receive(2, prepare(next_ballot))
-        .has_sent(|sent| *sent == promise(next_ballot, reported_vote(HIGH_BALLOT, 'b')));
+        .has_sent(|message| *message == promise(next_ballot, reported_vote(HIGH_BALLOT, 'b')));
 
     let mut acceptor = new_node();
-    let (mut proposer, opened) = Harness::proposing(make, 3);
+    let reply_waits = acceptor.receive(2, prepare(HIGH_BALLOT)).waits_for_disk();
+    // The `Prepare` arrives again, when the record for the first reply may not be on disk yet.
+    let duplicate_reply_waits = acceptor.receive(2, prepare(HIGH_BALLOT)).waits_for_disk();
+
+    let (mut proposer, opened_ballot) = Harness::proposing(make, 3);
     let records = std::mem::take(&mut proposer.out.records);
 
+    let refuses_after_promise =
+        |message| new_node().receive(2, prepare(HIGH_BALLOT)).receive(3, message).has_sent(is_refusal);
+
     vec![
-        (
-            "a_lower_prepare_is_refused",
-            new_node().receive(2, prepare(HIGH_BALLOT)).receive(3, prepare(LOW_BALLOT)).has_sent(is_refusal),
-        ),
-        (
-            "a_lower_accept_is_refused",
-            new_node().receive(2, prepare(HIGH_BALLOT)).receive(3, accept(LOW_BALLOT, 'a')).has_sent(is_refusal),
-        ),
+        ("a_lower_prepare_is_refused", refuses_after_promise(prepare(LOW_BALLOT))),
+        ("a_lower_accept_is_refused", refuses_after_promise(accept(LOW_BALLOT, 'a'))),
         ("a_vote_raises_the_promise", refuses_prepare),
         ("a_vote_is_not_overwritten_by_a_lower_one", refuses_accept),
         ("a_vote_is_reported_with_its_own_ballot", reports_vote),
-        ("an_answer_waits_for_the_disk", acceptor.receive(2, prepare(HIGH_BALLOT)).waits_for_disk()),
-        // The `Prepare` arrives again, when the record for the first reply may not be on disk yet.
-        ("a_repeated_answer_waits_for_the_disk", acceptor.receive(2, prepare(HIGH_BALLOT)).waits_for_disk()),
-        ("a_ballot_is_recorded_before_it_is_used", records.contains(&Record::Round(opened))),
+        ("an_answer_waits_for_the_disk", reply_waits),
+        ("a_repeated_answer_waits_for_the_disk", duplicate_reply_waits),
+        ("a_ballot_is_recorded_before_it_is_used", records.contains(&Record::Round(opened_ballot))),
         ("a_ballot_has_the_name_of_its_node", proposer.opened_ballot().is_some_and(|ballot| ballot.node == NodeId(1))),
     ]
 }
@@ -108,8 +109,8 @@ fn acceptor_checks<P: SameInterfaceAs<Replica<char>>>(make: &impl Fn(NodeId, Quo
 fn proposer_checks<P: SameInterfaceAs<Replica<char>>>(make: &impl Fn(NodeId, Quorums) -> P) -> Vec<Check> {
     // Four of seven nodes promise: the proposer itself, and three others that report `votes` in this order.
     let adopted_value = |votes: [Option<Vote<char>>; 3]| {
-        let (mut node, opened) = Harness::proposing(make, 7);
-        (2..).zip(votes).find_map(|(from, vote)| node.receive(from, promise(opened, vote)).proposed_value())
+        let (mut node, opened_ballot) = Harness::proposing(make, 7);
+        (2..).zip(votes).find_map(|(from, vote)| node.receive(from, promise(opened_ballot, vote)).proposed_value())
     };
     let old_vote = reported_vote(ballot(0, 2), 'a');
     let new_vote = reported_vote(ballot(0, 3), 'b');
@@ -118,24 +119,26 @@ fn proposer_checks<P: SameInterfaceAs<Replica<char>>>(make: &impl Fn(NodeId, Quo
         [old_vote.clone(), new_vote.clone(), None],
         [old_vote.clone(), old_vote, new_vote],
     ];
+    let adopts_highest_vote = report_orders.into_iter().all(|votes| adopted_value(votes) == Some('b'));
 
     let (mut retrying_node, first_ballot) = Harness::proposing(make, 3);
     let proposal_after_late_promise =
         retrying_node.fire(Timer::Retry).receive(2, promise(first_ballot, None)).proposed_value();
 
-    let (mut node, opened) = Harness::proposing(make, 3);
-    node.receive(3, Message::Refused { ballot: opened, promised: ballot(7, 3), phase: Phase::Elect });
-    let backs_off = node.sent().next().is_none() && node.out.timers.contains(&TimerOp::Set(Timer::Retry));
+    let (mut refused_node, opened_ballot) = Harness::proposing(make, 3);
+    refused_node.receive(3, Message::Refused { ballot: opened_ballot, promised: ballot(7, 3), phase: Phase::Elect });
+    let backs_off =
+        refused_node.sent().next().is_none() && refused_node.out.timers.contains(&TimerOp::Set(Timer::Retry));
 
     vec![
-        (
-            "the_value_of_the_highest_vote_is_adopted",
-            report_orders.into_iter().all(|votes| adopted_value(votes) == Some('b')),
-        ),
+        ("the_value_of_the_highest_vote_is_adopted", adopts_highest_vote),
         ("a_late_promise_of_an_older_ballot_does_not_count", proposal_after_late_promise.is_none()),
         ("a_refused_proposer_waits_before_it_tries_again", backs_off),
-        ("one_refusal_does_not_end_the_round", node.receive(2, promise(opened, None)).proposed_value() == Some('x')),
-        ("the_next_ballot_is_above_a_refusal", node.fire(Timer::Retry).opened_ballot() > Some(ballot(7, 3))),
+        (
+            "one_refusal_does_not_end_the_round",
+            refused_node.receive(2, promise(opened_ballot, None)).proposed_value() == Some('x'),
+        ),
+        ("the_next_ballot_is_above_a_refusal", refused_node.fire(Timer::Retry).opened_ballot() > Some(ballot(7, 3))),
     ]
 }
 
@@ -151,21 +154,22 @@ fn quorum_checks<P: SameInterfaceAs<Replica<char>>>(make: &impl Fn(NodeId, Quoru
 
     // Whether node 1 is elected by its own promise and those of `promised_by`.
     let is_elected = |node_count, promised_by: &[u8]| {
-        let (mut node, opened) = Harness::proposing(make, node_count);
+        let (mut node, opened_ballot) = Harness::proposing(make, node_count);
         node.proposed_value().is_some()
-            || promised_by.iter().any(|from| node.receive(*from, promise(opened, None)).proposed_value().is_some())
+            || promised_by
+                .iter()
+                .any(|from| node.receive(*from, promise(opened_ballot, None)).proposed_value().is_some())
     };
 
     let two_votes = [(1, OWN_BALLOT), (2, OWN_BALLOT)];
     let needs_majority =
         learns(3, &two_votes) && !learns(3, &two_votes[..1]) && !learns(4, &two_votes) && !is_elected(4, &[2]);
+    let counts_duplicates = learns(3, &[(2, OWN_BALLOT), (2, OWN_BALLOT)]) || is_elected(5, &[2, 2]);
+
     vec![
         ("a_majority_of_votes_chooses_and_no_less", needs_majority),
         ("a_majority_of_promises_elects_and_no_less", is_elected(3, &[2]) && !is_elected(3, &[])),
         ("votes_of_two_ballots_are_not_added_up", !learns(3, &[(1, OWN_BALLOT), (2, HIGH_BALLOT)])),
-        (
-            "two_answers_of_one_acceptor_count_once",
-            !learns(3, &[(2, OWN_BALLOT), (2, OWN_BALLOT)]) && !is_elected(5, &[2, 2]),
-        ),
+        ("two_answers_of_one_acceptor_count_once", !counts_duplicates),
     ]
 }

@@ -14,23 +14,22 @@ use super::{
 };
 
 pub(super) fn checks<P: SameInterfaceAs<Replica<char>>>(make: impl Fn(NodeId, Quorums) -> P) -> Vec<Check> {
-    let make = |id, quorums: Quorums| make(id, Quorums::fast(quorums.members()).expect("the cluster has nodes"));
+    let make_fast = |id, quorums: Quorums| make(id, Quorums::fast(quorums.members()).expect("the cluster has nodes"));
     let vote = |value| Message::Accepted { ballot: Ballot::FAST, value };
+
     let learns_from = |voter_count| {
-        let mut node = Harness::new(&make, 3);
+        let mut node = Harness::new(&make_fast, 3);
         (1..=voter_count).any(|from| node.receive(from, vote('a')).has_output(|output| *output == Output::Learned('a')))
     };
 
     // With four nodes, three votes choose a value. `a` has two, and the missing vote may also be for `a`.
-    let mut coordinator = Harness::new(&make, 4);
+    let mut coordinator = Harness::new(&make_fast, 4);
     coordinator.receive(1, vote('a')).receive(2, vote('a')).receive(4, vote('b'));
     let expected_accept = Message::Accept { ballot: Ballot { round: 0, node: NodeId(1) }, value: 'a' };
+    let proposes_possibly_chosen_value = coordinator.has_sent(|message| *message == expected_accept);
 
     vec![
         ("three_of_three_choose_in_the_fast_ballot_and_no_less", learns_from(3) && !learns_from(2)),
-        (
-            "after_a_collision_what_may_be_chosen_is_proposed",
-            coordinator.has_sent(|message| *message == expected_accept),
-        ),
+        ("after_a_collision_what_may_be_chosen_is_proposed", proposes_possibly_chosen_value),
     ]
 }

@@ -33,7 +33,8 @@ impl<P: Process> Harness<P> {
         self.out.clear();
         let mut events = VecDeque::from([event]);
         while let Some(event) = events.pop_front() {
-            let [sends_start, sends_after_sync_start] = [self.out.sends.len(), self.out.sends_after_sync.len()];
+            let sends_start = self.out.sends.len();
+            let sends_after_sync_start = self.out.sends_after_sync.len();
             self.node.step(event, &mut self.out);
 
             let new_sends =

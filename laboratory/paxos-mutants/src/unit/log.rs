@@ -1,4 +1,5 @@
-//! Unit checks for Multi-Paxos. They run on node 1 of a three-node cluster.
+//! Unit checks for Multi-Paxos. Each sends a few messages to node 1 of a three-node cluster, and yields its name and
+//! whether it passed.
 
 use paxos_messages::{
     Ballot, Observed, Phase, Slot, Vote,
@@ -25,8 +26,8 @@ const fn promise(until: Until, accepted: Option<Vote<Entry<char>>>) -> Message<c
     Message::Promise { ballot: OWN_BALLOT, from: FIRST_SLOT, until, chosen: FIRST_SLOT, accepted }
 }
 
-const fn accept(ballot: Ballot, slot: u64, value: char, chosen: u64) -> Message<char> {
-    Message::Accept { ballot, slot: Slot(slot), value: Entry::Command(value), chosen: Slot(chosen) }
+const fn accept(ballot: Ballot, slot: u64, value: char, chosen_below: u64) -> Message<char> {
+    Message::Accept { ballot, slot: Slot(slot), value: Entry::Command(value), chosen: Slot(chosen_below) }
 }
 
 const fn accepted(slot: u64) -> Message<char> {
@@ -118,18 +119,17 @@ fn election_checks<P: SameInterfaceAs<Replica<char>>>(new_node: &impl Fn() -> Ha
     let mut partly_promised = new_node();
     partly_promised.request(Request::Campaign).receive(2, promise(Until::Next(Slot(1)), None));
 
+    // No node has replied to this leader since its election.
+    let stops_without_quorum = new_node().elected(None).fire(Timer::Election).has_output(reports_following);
     let refusal = Message::Refused { ballot: OWN_BALLOT, promised: HIGH_BALLOT, phase: Phase::Decide };
+
     let is_willing = |message: &Message<char>| matches!(message, Message::Willing { .. });
     let supports_rival = new_node().receive(2, HEARTBEAT).receive(3, Message::Probe { round: 1 }).has_sent(is_willing);
     let reproposes_old_value =
         new_node().elected(old_vote('a')).has_sent(|message| *message == accept(OWN_BALLOT, 0, 'a', 0));
 
     vec![
-        // No node has replied to the leader since its election.
-        (
-            "a_leader_without_a_quorum_stops",
-            new_node().elected(None).fire(Timer::Election).has_output(reports_following),
-        ),
+        ("a_leader_without_a_quorum_stops", stops_without_quorum),
         ("a_node_with_a_leader_supports_no_candidate", !supports_rival),
         ("a_candidate_needs_promises_to_lead", requests_promises),
         ("a_late_promise_of_an_older_ballot_does_not_count", !retrying_candidate.has_output(reports_leading)),
@@ -140,31 +140,30 @@ fn election_checks<P: SameInterfaceAs<Replica<char>>>(new_node: &impl Fn() -> Ha
 }
 
 fn learning_checks<P: SameInterfaceAs<Replica<char>>>(new_node: &impl Fn() -> Harness<P>) -> Vec<Check> {
+    // Node 2 votes only in slot 1, so slot 0 stays open and the leader has no learned values to send.
     let mut leader = new_node().elected(None);
     leader.request(Request::Propose('a')).request(Request::Propose('b'));
     let skips_slot = leader.receive(2, accepted(1)).chosen_value(1).is_some();
-    // Nothing is chosen yet.
     let is_learn = |message: &Message<char>| matches!(message, Message::Learn { .. });
     let sends_unchosen_value = leader.receive(3, Message::Fetch { from: FIRST_SLOT, partial: None }).has_sent(is_learn);
 
+    // This leader finds out that another value was chosen in the slot of its proposal.
     let mut old_leader = new_node().elected(None);
     let other_value_chosen = Message::Learn { slot: FIRST_SLOT, value: Entry::Command('c') };
     old_leader.request(Request::Propose('a')).receive(2, other_value_chosen);
     let is_heartbeat = |message: &Message<char>| matches!(message, Message::Heartbeat { .. });
+    let old_leader_stops = old_leader.has_output(reports_following) && !old_leader.has_sent(is_heartbeat);
 
+    // A new leader reports that slot 0 is chosen, but this node's vote in it is from an older ballot.
     let mut voter = new_node();
-    voter
-        .receive(3, accept(Ballot { round: 0, node: NodeId(3) }, 0, 'a', 0))
-        .receive(2, accept(HIGH_BALLOT, 1, 'c', 1));
+    voter.receive(3, accept(Ballot { round: 0, node: NodeId(3) }, 0, 'a', 0));
+    voter.receive(2, accept(HIGH_BALLOT, 1, 'c', 1));
 
     vec![
         ("slots_are_applied_in_their_order", !skips_slot),
         ("only_learned_values_are_sent_to_other_nodes", !sends_unchosen_value),
         ("the_reported_value_is_the_chosen_one", old_leader.chosen_value(0) == Some(Entry::Command('c'))),
-        (
-            "a_leader_that_has_been_overtaken_stops",
-            old_leader.has_output(reports_following) && !old_leader.has_sent(is_heartbeat),
-        ),
+        ("a_leader_that_has_been_overtaken_stops", old_leader_stops),
         ("a_mark_is_believed_of_its_own_ballot", voter.chosen_value(0).is_none()),
     ]
 }
@@ -188,20 +187,23 @@ fn read_checks<P: SameInterfaceAs<Replica<char>>>(new_node: &impl Fn() -> Harnes
 
 fn recovery_checks<P: SameInterfaceAs<Replica<char>> + Observed>(new_node: &impl Fn() -> Harness<P>) -> Vec<Check> {
     let restart_from = |records: Vec<Record<char>>| {
-        let mut node = new_node();
+        let mut restarted = new_node();
         for record in records {
-            node.node.replay(record);
+            restarted.node.replay(record);
         }
-        node
+        restarted
     };
 
-    let mut recovering_node = restart_from(vec![Record::Forgotten(7)]);
-    let recalls_new_incarnation = |message: &Message<char>| matches!(message, Message::Recall { life } if *life != 7);
+    let old_incarnation = 7;
+    let mut recovering_node = restart_from(vec![Record::Forgotten(old_incarnation)]);
+    let uses_new_incarnation = recovering_node.step(Event::Start).has_sent(
+        |message| matches!(message, Message::Recall { life: incarnation } if *incarnation != old_incarnation),
+    );
 
     let vote_records = new_node().receive(2, accept(HIGH_BALLOT, 0, 'a', 0)).out.records.clone();
-    let withholds_promise = new_node().node.without_memory(7).is_some_and(|node| {
-        let mut node = Harness { node, out: Effects::new() };
-        !node.receive(2, Message::Prepare { ballot: HIGH_BALLOT, from: FIRST_SLOT }).has_sent(is_promise)
+    let withholds_promise = new_node().node.without_memory(old_incarnation).is_some_and(|node| {
+        let mut without_disk = Harness { node, out: Effects::new() };
+        !without_disk.receive(2, Message::Prepare { ballot: HIGH_BALLOT, from: FIRST_SLOT }).has_sent(is_promise)
     });
 
     let mut leader = new_node().elected(None);
@@ -209,10 +211,7 @@ fn recovery_checks<P: SameInterfaceAs<Replica<char>> + Observed>(new_node: &impl
     let reports_chosen_slots = leader.has_sent(|message| matches!(message, Message::Promise { chosen: Slot(1), .. }));
 
     vec![
-        (
-            "a_restart_without_data_is_another_life",
-            recovering_node.step(Event::Start).has_sent(recalls_new_incarnation),
-        ),
+        ("a_restart_without_data_is_another_life", uses_new_incarnation),
         ("a_restart_restores_every_vote", restart_from(vote_records).node.memory().votes.len() == 1),
         ("a_node_without_its_data_promises_nothing", withholds_promise),
         ("a_promise_reports_its_first_slot", reports_chosen_slots),

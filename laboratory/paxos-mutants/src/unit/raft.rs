@@ -1,4 +1,5 @@
-//! Unit checks for Raft. They run on node 1 of a three-node cluster.
+//! Unit checks for Raft. Each sends a few messages to node 1 of a three-node cluster, and yields its name and whether
+//! it passed.
 
 use paxos_messages::{
     Observed, Slot,
@@ -18,10 +19,7 @@ use crate::Subject;
 /// `chosen` are committed.
 fn append(term: u64, before: Position, entry: Option<char>, chosen: u64) -> Message<char> {
     let entry = entry.map(|value| (Term(term), Entry::Command(value)));
-    let term = Term(term);
-    let chosen = Slot(chosen);
-    let everywhere = Slot(0);
-    Message::AppendEntries { term, before, entry, chosen, everywhere, round: 0 }
+    Message::AppendEntries { term: Term(term), before, entry, chosen: Slot(chosen), everywhere: Slot(0), round: 0 }
 }
 
 const fn position(term: u64, end: u64) -> Position {
@@ -56,16 +54,19 @@ pub(super) fn checks<P: SameInterfaceAs<Replica<char>> + Observed>(make: impl Fn
 
     // The first entry arrives again after the second.
     let mut duplicate_receiver = new_node();
-    duplicate_receiver
-        .receive(2, append(1, Position::ORIGIN, Some('a'), 0))
-        .receive(2, append(1, position(1, 1), Some('b'), 0));
+    duplicate_receiver.receive(2, append(1, Position::ORIGIN, Some('a'), 0));
+    duplicate_receiver.receive(2, append(1, position(1, 1), Some('b'), 0));
     duplicate_receiver.receive(2, append(1, Position::ORIGIN, Some('a'), 0));
 
     // The node leads in term 2, and its log contains an entry of term 1.
     let mut leader = new_node();
     leader.receive(2, append(1, Position::ORIGIN, Some('a'), 0)).request(Request::Campaign);
     leader.receive(2, Message::Vote { term: Term(2) });
+
     let appended = |matched| Message::Appended { term: Term(2), matched: Slot(matched), round: 0 };
+    let serves_before_commit = leader.request(Request::Read(1)).has_output(is_readable);
+    let commits_old_entry = leader.receive(2, appended(1)).has_output(is_chosen);
+    let serves_without_quorum = leader.receive(2, appended(2)).request(Request::Read(2)).has_output(is_readable);
 
     vec![
         ("a_vote_is_given_once_in_a_term", !restarted.receive(3, request_vote(1)).has_sent(is_vote)),
@@ -73,19 +74,18 @@ pub(super) fn checks<P: SameInterfaceAs<Replica<char>> + Observed>(make: impl Fn
         ("an_entry_is_taken_after_one_of_the_same_term", rejects_mismatch),
         ("a_mark_counts_as_far_as_the_logs_are_equal", !commits_unmatched_entry),
         ("a_late_entry_deletes_no_later_ones", duplicate_receiver.node.memory().votes.len() == 2),
-        ("a_new_leader_serves_after_an_entry_of_its_term", !leader.request(Request::Read(1)).has_output(is_readable)),
-        ("entries_of_old_terms_are_not_counted", !leader.receive(2, appended(1)).has_output(is_chosen)),
-        (
-            "a_read_waits_for_a_quorum",
-            !leader.receive(2, appended(2)).request(Request::Read(2)).has_output(is_readable),
-        ),
+        ("a_new_leader_serves_after_an_entry_of_its_term", !serves_before_commit),
+        ("entries_of_old_terms_are_not_counted", !commits_old_entry),
+        ("a_read_waits_for_a_quorum", !serves_without_quorum),
     ]
 }
 
-/// Checks a follower that sends early replies. It has `a` on disk and is still syncing `b`.
+/// Checks a follower that replies to heartbeats during a sync. It has `a` on disk and is still syncing `b`.
 pub(super) fn early_reply_checks<P: SameInterfaceAs<Replica<char>>>(make: impl Fn(NodeId, Quorums) -> P) -> Vec<Check> {
     let mut follower = Harness::new(&make, 3);
     follower.receive(2, append(1, Position::ORIGIN, Some('a'), 0));
+
+    // Bypass the harness, which would complete the sync by delivering the node's message to itself.
     let message = append(1, position(1, 1), Some('b'), 0);
     follower.node.step(Event::Receive { from: NodeId(2), message }, &mut follower.out);
 
@@ -113,11 +113,11 @@ pub(super) fn membership_checks<P: SameInterfaceAs<Replica<String>> + Subject>(
     };
 
     let (leads_alone, leader) = run_election("n1");
-    let (_, without_n4) = run_election("n1 n4");
+    let (_, candidate_without_n4_vote) = run_election("n1 n4");
 
     vec![
         ("the_joint_phase_needs_the_old_voters", !leads_alone),
-        ("a_change_counts_as_soon_as_it_is_in_the_log", without_n4.node.leads().is_none()),
+        ("a_change_counts_as_soon_as_it_is_in_the_log", candidate_without_n4_vote.node.leads().is_none()),
         ("a_new_leader_stays_in_the_joint_phase", !leader.has_output(|output| matches!(output, Output::Chosen { .. }))),
     ]
 }

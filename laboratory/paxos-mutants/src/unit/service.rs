@@ -23,11 +23,13 @@ pub(super) fn checks(bug: Option<Mutant>) -> Vec<Check> {
     let ballot = Ballot { round: 1, node: NodeId(1) };
     let promise = Message::Promise { ballot, from: Slot(0), until: Until::End, chosen: Slot(0), accepted: None };
     leader.request(parse_request("campaign")).receive(2, promise);
+
     let promised = Ballot { round: 2, node: NodeId(2) };
     let refusal = Message::Refused { ballot, promised, phase: Phase::Decide };
 
     let is_done = |output: &Output| matches!(output, Output::Answer { reply: Reply::Done(_), .. });
     let acknowledges_early = leader.request(append(0, 0)).has_output(is_done);
+
     let is_not_leader = |output: &Output| matches!(output, Output::Answer { reply: Reply::NotLeader { .. }, .. });
     let reports_not_done = leader.receive(2, refusal).has_output(is_not_leader);
 
@@ -43,15 +45,14 @@ pub(super) fn checks(bug: Option<Mutant>) -> Vec<Check> {
         restarted.node.replay(record);
     }
     restarted.step(Event::Start).fire(Timer::Election);
+
     let bytes_before_retry = restarted.node.service().machine().bytes();
     restarted.request(append(10, 0));
+    let deduplicates_retry = restarted.node.service().machine().bytes() == bytes_before_retry;
 
     vec![
         ("a_write_is_acknowledged_after_a_quorum_has_voted", !acknowledges_early),
         ("a_proposed_command_is_never_reported_as_not_done", !reports_not_done),
-        (
-            "a_snapshot_contains_the_answers_to_clients",
-            restarted.node.service().machine().bytes() == bytes_before_retry,
-        ),
+        ("a_snapshot_contains_the_answers_to_clients", deduplicates_retry),
     ]
 }

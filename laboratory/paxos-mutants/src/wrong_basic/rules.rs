@@ -1,7 +1,7 @@
-//! The rules of Basic Paxos. Each function contains one correct rule and its broken versions.
+//! The rules of Basic Paxos that can be broken. Each function contains one correct rule and its broken versions.
 //!
-//! `None` selects the correct rule, as does any [`Mutant`] that the function doesn't mention. Read this file from top
-//! to bottom to see all the rules of Basic Paxos and all the bugs in its mutants.
+//! `bug` selects a [`Mutant`], a version with one broken rule, by a code such as M2. `None` selects the correct rule,
+//! as does any mutant that the function doesn't mention.
 
 use std::collections::BTreeMap;
 
@@ -14,36 +14,37 @@ use crate::Mutant;
 /// An acceptor's promises. The correct rules compare ballots with `promised`, but some mutants use `prepared` instead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Promises {
-    /// The ballot of the last `Prepare` to which the acceptor replied with a promise.
+    /// The ballot of the last `Prepare` for which the acceptor recorded a promise.
     pub(super) prepared: Option<Ballot>,
     /// The highest ballot that the acceptor has promised, either explicitly or by voting in it.
     pub(super) promised: Option<Ballot>,
 }
 
-/// The lowest ballot that the acceptor may promise. Correct: its highest promise, where a vote also counts as a
-/// promise.
-pub(super) const fn prepare_floor(bug: Option<Mutant>, acceptor: Promises) -> Option<Ballot> {
+/// The lowest ballot that the acceptor may promise, or `None` if there is no limit. Correct: its highest promise, where
+/// a vote also counts as a promise.
+pub(super) const fn prepare_floor(bug: Option<Mutant>, promises: Promises) -> Option<Ballot> {
     match bug {
-        Some(Mutant::M2) => acceptor.prepared, // a vote does not raise the promise
+        Some(Mutant::M2) => promises.prepared, // a vote does not raise the promise
         Some(Mutant::A1) => None,              // every ballot gets a promise
-        _ => acceptor.promised,
+        _ => promises.promised,
     }
 }
 
-/// The acceptor's promise after it replies to a `Prepare` for `ballot`. Correct: the higher of the two ballots.
+/// The acceptor's promise after it grants a `Prepare` for `ballot`. Correct: the higher of `promised` and `ballot`.
 pub(super) fn promise_after(bug: Option<Mutant>, promised: Option<Ballot>, ballot: Ballot) -> Option<Ballot> {
     match bug {
-        Some(Mutant::A1) => Some(ballot), // the ballot of the last request
+        Some(Mutant::A1) => Some(ballot), // a lower ballot replaces a higher promise
         _ => promised.max(Some(ballot)),
     }
 }
 
-/// The lowest ballot in which the acceptor votes. Correct: its highest promise, where a vote also counts as a promise.
-pub(super) const fn accept_floor(bug: Option<Mutant>, acceptor: Promises) -> Option<Ballot> {
+/// The lowest ballot in which the acceptor may vote, or `None` if there is no limit. Correct: the same as for a
+/// promise.
+pub(super) const fn accept_floor(bug: Option<Mutant>, promises: Promises) -> Option<Ballot> {
     match bug {
-        Some(Mutant::M2 | Mutant::M2b) => acceptor.prepared, // only the last `Prepare`, not the votes since then
-        Some(Mutant::A2) => None,                            // a promise counts only for elections
-        _ => acceptor.promised,
+        Some(Mutant::M2 | Mutant::M2b) => promises.prepared, // a vote doesn't raise the limit
+        Some(Mutant::A2) => None,                            // votes even below its promise
+        _ => promises.promised,
     }
 }
 
@@ -55,13 +56,13 @@ pub(super) fn reported_vote<V: Value>(bug: Option<Mutant>, vote: &Vote<V>, ballo
     }
 }
 
-/// Whether an acceptor's replies wait until its records are on disk. Correct: yes.
+/// Whether an acceptor's promises and votes wait until its records are on disk. Correct: yes.
 pub(super) const fn replies_wait_for_sync(bug: Option<Mutant>) -> bool {
     !matches!(bug, Some(Mutant::M1))
 }
 
-/// The next ballot for `node`, which is higher than any that it has seen. Correct: the ballot contains the node's ID,
-/// so no other node can use it.
+/// The next ballot for `node`, which is higher than `highest_seen`, or `None` if the rounds have run out. Correct: the
+/// ballot contains the node's ID, so no other node can use it.
 pub(super) fn next_ballot(bug: Option<Mutant>, highest_seen: Option<Ballot>, node: NodeId) -> Option<Ballot> {
     match bug {
         Some(Mutant::M6) => Ballot::above(highest_seen, NodeId(0)), // just a counter, so nodes can pick the same ballot
@@ -75,11 +76,11 @@ pub(super) const fn ballots_are_recorded(bug: Option<Mutant>) -> bool {
     !matches!(bug, Some(Mutant::M6b))
 }
 
-/// Whether a promise for `ballot` counts in the ballot `current`. Correct: only if they are the same.
-pub(super) fn promise_counts(bug: Option<Mutant>, ballot: Ballot, current: Ballot) -> bool {
+/// Whether a promise for `ballot` counts towards `current_ballot`. Correct: only if they are the same.
+pub(super) fn should_count_promise(bug: Option<Mutant>, ballot: Ballot, current_ballot: Ballot) -> bool {
     match bug {
-        Some(Mutant::M5) => ballot <= current, // promises for older ballots count too
-        _ => ballot == current,
+        Some(Mutant::M5) => ballot <= current_ballot, // promises for older ballots count too
+        _ => ballot == current_ballot,
     }
 }
 
@@ -97,8 +98,8 @@ pub(super) enum RefusalReaction {
     RetryImmediately,
 }
 
-/// What a proposer does after a refusal. Correct: it continues, and remembers the ballot that it must exceed.
-pub(super) const fn after_refusal(bug: Option<Mutant>) -> RefusalReaction {
+/// Chooses the reaction to a refusal. Correct: the proposer continues, and remembers the ballot that it must exceed.
+pub(super) const fn refusal_reaction(bug: Option<Mutant>) -> RefusalReaction {
     match bug {
         Some(Mutant::M11) => RefusalReaction::GiveUp,
         Some(Mutant::M12) => RefusalReaction::RetryImmediately,
@@ -109,52 +110,59 @@ pub(super) const fn after_refusal(bug: Option<Mutant>) -> RefusalReaction {
 
 /// Adds a promise or a vote from node `from` to the set of nodes that have replied. Correct: count distinct acceptors
 /// rather than messages.
-pub(super) fn count_reply(bug: Option<Mutant>, phase: Phase, replied: NodeSet, from: NodeId) -> NodeSet {
+pub(super) fn count_reply(bug: Option<Mutant>, phase: Phase, repliers: NodeSet, from: NodeId) -> NodeSet {
     match (bug, phase) {
         // Every message counts, so a duplicate is mistaken for a reply from another node.
-        (Some(Mutant::M9), _) | (Some(Mutant::M9b), Phase::Elect) if replied.contains(from) => {
-            let other_node = (1..NodeId::LIMIT).map(NodeId).find(|node| !replied.contains(*node));
-            other_node.map_or(replied, |node| replied.with(node))
+        (Some(Mutant::M9), _) | (Some(Mutant::M9b), Phase::Elect) if repliers.contains(from) => {
+            let other_node = (1..NodeId::LIMIT).map(NodeId).find(|node| !repliers.contains(*node));
+            other_node.map_or(repliers, |node| repliers.with(node))
         }
-        _ => replied.with(from),
+        _ => repliers.with(from),
     }
 }
 
 /// The value to propose. `reports` are the votes that a quorum has reported, in order of arrival. Correct: the value
 /// of the vote with the highest ballot, or the proposer's own value if there are no votes.
 pub(super) fn safe_value<V: Value>(bug: Option<Mutant>, reports: &[Vote<V>], own_value: &V) -> V {
-    let highest = || reports.iter().rev().max_by_key(|vote| vote.ballot);
-    let adopted = match bug {
-        Some(Mutant::M3) => {
-            let mut counts = BTreeMap::<&V, usize>::new();
-            for vote in reports {
-                *counts.entry(&vote.value).or_default() += 1;
-            }
-            let most_frequent = counts.into_iter().rev().max_by_key(|(_, votes)| *votes);
-            return most_frequent.map_or(own_value, |(value, _)| value).clone();
-        }
-        Some(Mutant::M3b) => None,           // the reported votes are ignored
-        Some(Mutant::M3c) => reports.last(), // the vote that was reported last
-        Some(Mutant::M3d) => reports.iter().min_by_key(|vote| vote.ballot), // the vote with the lowest ballot
-        _ => highest(),
+    let adopted_value = match bug {
+        Some(Mutant::M3) => most_frequent_value(reports),
+        Some(Mutant::M3b) => None, // the reported votes are ignored
+        Some(Mutant::M3c) => reports.last().map(|vote| &vote.value),
+        Some(Mutant::M3d) => reports.iter().min_by_key(|vote| vote.ballot).map(|vote| &vote.value),
+        // Reversing makes the first of several votes with the highest ballot win.
+        _ => reports.iter().rev().max_by_key(|vote| vote.ballot).map(|vote| &vote.value),
     };
-    adopted.map_or(own_value, |vote| &vote.value).clone()
+    adopted_value.unwrap_or(own_value).clone()
+}
+
+/// The value with the most votes. The smallest value wins a tie.
+fn most_frequent_value<V: Value>(votes: &[Vote<V>]) -> Option<&V> {
+    let mut counts = BTreeMap::<&V, usize>::new();
+    for vote in votes {
+        *counts.entry(&vote.value).or_default() += 1;
+    }
+    counts.into_iter().rev().max_by_key(|(_, count)| *count).map(|(value, _)| value)
 }
 
 /// Whether `nodes` form a quorum for `phase`. Correct: `quorums` decides.
 pub(super) fn is_quorum(bug: Option<Mutant>, phase: Phase, quorums: &Quorums, nodes: NodeSet) -> bool {
-    let size = quorums.members().len();
+    let cluster_size = quorums.members().len();
+    let majority = cluster_size / 2 + 1;
+
     match (bug, phase) {
-        (Some(Mutant::M10), _) => nodes.len() >= size / 2,          // half
-        (Some(Mutant::M10b), _) => nodes.len() >= size.div_ceil(2), // more than half of three, but half of four
-        (Some(Mutant::M22), Phase::Elect) => nodes.len() + size / 2 + 1 >= size, // quorum sizes add up to n
+        // Half of the nodes, rounded down.
+        (Some(Mutant::M10), _) => nodes.len() >= cluster_size / 2,
+        // Half, rounded up, which is a majority only if the number of nodes is odd.
+        (Some(Mutant::M10b), _) => nodes.len() >= cluster_size.div_ceil(2),
+        // The two phases' quorum sizes add up to the cluster size, but must exceed it to overlap.
+        (Some(Mutant::M22), Phase::Elect) => nodes.len() + majority >= cluster_size,
         (_, Phase::Elect) => quorums.is_phase1(nodes),
         _ => quorums.is_phase2(nodes),
     }
 }
 
 /// Whether a learner has enough votes. Correct: only if they come from a quorum.
-pub(super) const fn votes_suffice(bug: Option<Mutant>, has_quorum: bool) -> bool {
+pub(super) const fn has_enough_votes(bug: Option<Mutant>, has_quorum: bool) -> bool {
     matches!(bug, Some(Mutant::M7)) || has_quorum // for M7, a single vote is enough
 }
 
@@ -167,18 +175,18 @@ pub(super) fn tally_key<V: Value>(bug: Option<Mutant>, vote: &Vote<V>) -> (Optio
     (ballot, vote.value.clone())
 }
 
-/// The records that must be on disk before a promise or a vote may leave the node.
+/// When the driver holds back a `Prepare`, a promise or a vote until the disk has synced.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Barrier {
-    /// Every record so far.
+    /// Always, so the message waits for every record so far.
     EveryRecord,
-    /// Only the record of the same step, if there is one.
+    /// Only if the same step wrote a record. Otherwise the message can overtake earlier records.
     OwnRecord,
-    /// No records at all.
+    /// Never.
     Nothing,
 }
 
-/// What a promise or a vote waits for. Correct: every record so far, from this step and from earlier ones.
+/// Chooses the driver's barrier. Correct: a message waits for every record, from this step and from earlier ones.
 pub(super) const fn barrier(bug: Option<Mutant>) -> Barrier {
     match bug {
         Some(Mutant::B1) => Barrier::Nothing,

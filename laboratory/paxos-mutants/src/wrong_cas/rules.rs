@@ -1,4 +1,5 @@
-//! The bugs of the CASPaxos mutants. The last arm of each `match` is the correct rule, which changes nothing.
+//! The bugs of the CASPaxos *mutants* C1 to C3, each of which breaks one rule. The last arm of each `match` is the
+//! correct rule, which changes nothing.
 
 use std::collections::BTreeMap;
 
@@ -25,14 +26,14 @@ impl Rules<Registers> for WrongCas {
         mut event: EventOf<Registers>,
         _out: &mut EffectsOf<Registers>,
     ) -> Vec<EventOf<Registers>> {
-        let id = self.replica.id();
+        let own_id = self.replica.id();
         match (self.bug, &mut event) {
             (Some(Mutant::C1), Event::Receive { from, message: Message::Accepted { key, ballot } }) => {
                 let key = *key;
                 let ballot = *ballot;
                 let missing_voters = self.voters_to_forge(*from, key, ballot);
-                let vote = |from| Event::Receive { from, message: Message::Accepted { key, ballot } };
-                return [event].into_iter().chain(missing_voters.iter().map(vote)).collect();
+                let forge_vote = |from| Event::Receive { from, message: Message::Accepted { key, ballot } };
+                return [event].into_iter().chain(missing_voters.iter().map(forge_vote)).collect();
             }
             (
                 Some(Mutant::C2),
@@ -40,7 +41,7 @@ impl Rules<Registers> for WrongCas {
             ) => self.forget_promise(*key),
             // The acceptor on the proposer's own node must still promise, or the proposer would notice that the promise
             // is missing.
-            (Some(Mutant::C3), Event::Receive { from, message: Message::Accept { next, .. } }) if *from != id => {
+            (Some(Mutant::C3), Event::Receive { from, message: Message::Accept { next, .. } }) if *from != own_id => {
                 *next = None; // the acceptor votes, but does not promise the next ballot
             }
             _ => {}
@@ -63,20 +64,20 @@ impl WrongCas {
     /// C1: a quorum's votes choose a value, so they seem to be enough to remove a register. The real replica waits for
     /// all acceptors, so once a quorum has voted, this returns the nodes whose votes must be forged.
     fn voters_to_forge(&mut self, from: NodeId, key: char, ballot: Ballot) -> NodeSet {
-        match self.bug_state.collecting.get_mut(&key) {
-            Some((removal_ballot, voters)) if *removal_ballot == ballot => {
-                voters.insert(from);
-                let is_quorum = self.quorums.is_phase2(*voters);
-                if is_quorum { self.quorums.members().difference(*voters) } else { NodeSet::EMPTY }
-            }
-            _ => NodeSet::EMPTY,
+        let Some((removal_ballot, voters)) = self.bug_state.collecting.get_mut(&key) else { return NodeSet::EMPTY };
+        if *removal_ballot != ballot {
+            return NodeSet::EMPTY;
         }
+
+        voters.insert(from);
+        if self.quorums.is_phase2(*voters) { self.quorums.members().difference(*voters) } else { NodeSet::EMPTY }
     }
 
     /// C2: a removed register is treated like one that never existed, so it has no promise.
     fn forget_promise(&mut self, key: char) {
         let acceptors = self.replica.acceptors();
-        if acceptors.of(&key).is_none() && acceptors.forgotten().is_some() {
+        let may_have_been_removed = acceptors.of(&key).is_none() && acceptors.forgotten().is_some();
+        if may_have_been_removed {
             self.replica.replay(Record::Of(key, single::Record::Promised(Ballot::FAST))); // the lowest ballot
         }
     }

@@ -39,7 +39,7 @@ impl FileSystem {
     pub(super) fn sync(&mut self, fails: bool) {
         let File { cached, durable, clean_len } = &mut self.log;
         if !fails && *clean_len < cached.len() {
-            durable.resize(*clean_len, Frame::Hole);
+            durable.resize(*clean_len, Frame::Hole); // frames that a failed sync skipped become holes
             durable.extend_from_slice(&cached[*clean_len..]);
         }
         *clean_len = cached.len();
@@ -48,9 +48,9 @@ impl FileSystem {
     /// Writes and syncs a new file, and renames it over the log.
     pub(super) fn replace(&mut self, records: Vec<Record<char>>) {
         let cached: Vec<Frame> = records.into_iter().map(Frame::Intact).collect();
-        let new = File { durable: cached.clone(), clean_len: cached.len(), cached };
-        let old = std::mem::replace(&mut self.log, new);
-        self.previous_log.get_or_insert(old);
+        let new_log = File { durable: cached.clone(), clean_len: cached.len(), cached };
+        let old_log = std::mem::replace(&mut self.log, new_log);
+        self.previous_log.get_or_insert(old_log);
     }
 
     pub(super) fn sync_directory(&mut self) {

@@ -1,4 +1,5 @@
-//! The rules for keeping records durable. Each function contains one correct rule and its broken versions.
+//! The rules for keeping records durable. Each function contains one correct rule and its broken versions, which are
+//! the *mutants* D1 to D4. `bug` selects one of them.
 
 use paxos_messages::single::Record;
 
@@ -11,7 +12,8 @@ pub(super) fn continues_after_failed_sync(bug: Option<Mutant>, file_system: &mut
     match bug {
         Some(Mutant::D2) => true, // the error is only logged
         Some(Mutant::D2b) => {
-            file_system.sync(false); // the second sync succeeds
+            let fails = false; // the second sync succeeds
+            file_system.sync(fails);
             true
         }
         _ => false,

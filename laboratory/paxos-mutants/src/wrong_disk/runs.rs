@@ -14,6 +14,10 @@ use rand_chacha::ChaCha8Rng;
 use super::{DiskEvent, KEYWORDS, WrongDisk};
 use crate::Mutant;
 
+/// Searches and simulations corrupt only this many records at the start of the log.
+const DAMAGEABLE_RECORDS: usize = 4;
+const EVENTS_PER_SIMULATION: usize = 40;
+
 /// The result of replaying a disk script.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DiskScriptResult {
@@ -58,6 +62,7 @@ pub fn run_disk_commands(text: &str, bug: Option<Mutant>) -> Result<DiskScriptRe
 pub fn split_disk_script(script: &str) -> Option<(Vec<&str>, Vec<&str>)> {
     let source_lines = lines(script).map(|(_, line)| without_comment(line).trim()).filter(|line| !is_effect(line));
     let (commands, header): (Vec<&str>, Vec<&str>) = source_lines.partition(|line| is_command(line));
+
     let is_disk_script = header.iter().any(|line| line.split_whitespace().eq(["protocol", "store"]));
     is_disk_script.then(|| (header.into_iter().filter(|line| !line.is_empty()).collect(), commands))
 }
@@ -78,15 +83,15 @@ impl FromStr for DiskEvent {
     type Err = String;
 
     fn from_str(line: &str) -> Result<Self, String> {
-        let parse = || {
-            Some(match *without_comment(line).split_whitespace().collect::<Vec<_>>().as_slice() {
-                ["prepare", round] => Self::Prepare(round.parse().ok()?),
-                ["accept", round, value] => Self::Accept(round.parse().ok()?, value.parse().ok()?),
-                ["damage", position] => Self::Damage(position.parse().ok()?),
-                [word] => KEYWORDS.iter().find(|(keyword, _)| *keyword == word)?.1,
-                _ => return None,
-            })
+        let words: Vec<&str> = without_comment(line).split_whitespace().collect();
+        let parse = || match *words.as_slice() {
+            ["prepare", round] => Some(Self::Prepare(round.parse().ok()?)),
+            ["accept", round, value] => Some(Self::Accept(round.parse().ok()?, value.parse().ok()?)),
+            ["damage", position] => Some(Self::Damage(position.parse().ok()?)),
+            [word] => KEYWORDS.iter().find(|(keyword, _)| *keyword == word).map(|(_, event)| *event),
+            _ => None,
         };
+
         parse().ok_or_else(|| {
             format!(
                 "invalid command {line:?}: expected `prepare ROUND`, `accept ROUND LETTER`, `damage POSITION`, \
@@ -116,7 +121,7 @@ pub fn format_disk_script(comment: &str, bug: Mutant, path: &[DiskEvent]) -> Str
 fn next_events(disk: &WrongDisk, path: &[DiskEvent]) -> Vec<DiskEvent> {
     let requests = [DiskEvent::Prepare(1), DiskEvent::Prepare(2), DiskEvent::Accept(1, 'a'), DiskEvent::Accept(2, 'b')];
     let events = requests.into_iter().chain(KEYWORDS.map(|(_, event)| event));
-    let damages = (0..4).map(DiskEvent::Damage);
+    let damages = (0..DAMAGEABLE_RECORDS).map(DiskEvent::Damage);
 
     let is_exhausted = |event: &DiskEvent| {
         let kind = std::mem::discriminant(event);
@@ -168,25 +173,29 @@ pub(crate) fn simulate_disk(bug: Option<Mutant>, mut seeds: Range<u64>) -> Optio
     seeds.find(|seed| {
         let mut rng = ChaCha8Rng::seed_from_u64(*seed);
         let mut disk = WrongDisk::new(bug);
-        (0..40).any(|_| {
-            let round = rng.random_range(1..=6);
-            let event = match rng.random_range(0..20) {
-                0..=6 => DiskEvent::Prepare(round),
-                7..=11 => DiskEvent::Accept(round, char::from(b'a' + round as u8)),
-                12 => DiskEvent::Compact,
-                13 => DiskEvent::FailNextSync,
-                14 => DiskEvent::Stop,
-                15 => DiskEvent::PowerCut,
-                16 => DiskEvent::Damage(rng.random_range(0..4)),
-                _ => DiskEvent::Restart,
-            };
-
+        (0..EVENTS_PER_SIMULATION).any(|_| {
+            let event = random_event(&mut rng);
             if disk.is_possible(event) {
                 disk.apply(event, &mut |_| {});
             }
             disk.has_lost_data()
         })
     })
+}
+
+/// Picks an event, which may not be possible. The widths of the ranges are the events' relative frequencies.
+fn random_event(rng: &mut ChaCha8Rng) -> DiskEvent {
+    let round = rng.random_range(1..=6);
+    match rng.random_range(0..20) {
+        0..=6 => DiskEvent::Prepare(round),
+        7..=11 => DiskEvent::Accept(round, char::from(b'a' + round as u8)),
+        12 => DiskEvent::Compact,
+        13 => DiskEvent::FailNextSync,
+        14 => DiskEvent::Stop,
+        15 => DiskEvent::PowerCut,
+        16 => DiskEvent::Damage(rng.random_range(0..DAMAGEABLE_RECORDS)),
+        _ => DiskEvent::Restart,
+    }
 }
 
 #[cfg(test)]

@@ -1,4 +1,5 @@
-//! The bugs of the Egalitarian Paxos mutants. The last arm of each `match` is the correct rule, which changes nothing.
+//! The bugs of the Egalitarian Paxos *mutants* E1 to E12, each of which breaks one rule. The last arm of each `match`
+//! is the correct rule, which changes nothing.
 
 use std::collections::BTreeMap;
 
@@ -48,21 +49,27 @@ impl Rules<Epaxos> for WrongEpaxos {
                 let agreeing_nodes =
                     self.bug_state.agreeing_nodes.entry((*id, deps.clone())).or_insert(NodeSet::only(own_id));
                 agreeing_nodes.insert(from);
+
                 let is_in_fast_ballot =
                     self.replica.memory_as(Some(id.slot()), drop).promises == [(id.slot(), Ballot::FAST)];
-                if let Some(command) =
-                    self.bug_state.commands.get(id).filter(|_| is_in_fast_ballot && deps.iter().next().is_some())
+                let has_dependencies = deps.iter().next().is_some();
+                if let Some(command) = self.bug_state.commands.get(id)
+                    && is_in_fast_ballot
+                    && has_dependencies
                     && Egalitarian::of(&self.quorums).is_fast(*agreeing_nodes)
                 {
                     *message = Message::Commit { id: *id, content: Content::Command(command.clone(), deps.clone()) };
                     out.send_after_sync(self.quorums.members().without(own_id), message.clone());
                 }
             }
+            // Validation always succeeds.
             (E3, Message::ValidateOk { is_refuted, doubts, .. }) => {
                 *is_refuted = false;
                 *doubts = Vec::new();
             }
+            // Every `Waiting` seems to report enough matching nodes, so the recovery gives up.
             (E4, Message::Waiting { matching, .. }) => *matching = u8::MAX,
+            // A delayed `Validate` overwrites a vote in the same ballot. `alter_effects` then reports its command.
             (E7, Message::Validate { id, ballot, command, .. }) => {
                 let memory = self.replica.memory_as(Some(id.slot()), drop);
                 if memory.vote_in(id.slot()).is_some_and(|vote| vote.ballot == *ballot) {
@@ -129,8 +136,8 @@ impl Rules<Epaxos> for WrongEpaxos {
 }
 
 impl WrongEpaxos {
-    /// E8 and E12: restarts the replica from a checkpoint that keeps only part of each key's `Numbers`, as selected by
-    /// `keep`.
+    /// E8 and E12: restarts the replica from a checkpoint that keeps only part of each key's `Numbers` (the highest IDs
+    /// of the commands that accessed it), as selected by `keep`.
     fn restart_from_lossy_checkpoint(&mut self, keep: fn(&Numbers) -> Numbers) -> Vec<EventOf<Epaxos>> {
         let records = self.replica.checkpoint();
         self.replica = Epaxos::new(self.replica.id(), self.quorums);
@@ -165,15 +172,15 @@ impl WrongEpaxos {
     /// E10 and E11: returns what the command `id` waits for in place of `dependency`. If the bug ignores that
     /// dependency, this is its owner's previous command, if there is one.
     fn weaken_dependency(&self, id: CommandId, dependency: CommandId) -> Option<CommandId> {
-        let open_command = self.replica.open().find(|(other, _)| *other == dependency);
-        let is_ignored = match (self.bug, open_command) {
+        let open_dependency = self.replica.open().find(|(other, _)| *other == dependency);
+        let is_ignored = match (self.bug, open_dependency) {
             // The command that closes a cycle does not wait for the other one.
             (Some(Mutant::E10), Some((_, Some(Content::Command(_, deps))))) => deps.covers(id),
             (Some(Mutant::E11), None) => !self.replica.is_committed(dependency),
             _ => false,
         };
 
-        let number = dependency.number - u64::from(is_ignored);
+        let number = if is_ignored { dependency.number - 1 } else { dependency.number };
         (number > 0).then_some(CommandId { number, ..dependency })
     }
 }

@@ -1,4 +1,5 @@
-//! The bugs of the Fast Paxos mutants. The last arm of each `match` is the correct rule, which changes nothing.
+//! The bugs of the Fast Paxos *mutants* F1 and F2, each of which breaks one rule. If `bug` is `None`, nothing is
+//! changed.
 
 use std::collections::BTreeMap;
 
@@ -56,11 +57,11 @@ impl<V: Value> Rules<Replica<V>> for WrongFast<V> {
     }
 
     fn alter_effects(&mut self, out: &mut Effects<V>) {
+        let (Some(Mutant::F2), Some(last_vote)) = (self.bug, &self.bug_state.last_vote) else { return };
+
         // The only `Accept` messages in this list are those that the coordinator sends after a collision.
         for sent in &mut out.sends_after_sync {
-            if let (Some(Mutant::F2), Message::Accept { value, .. }, Some(last_vote)) =
-                (self.bug, &mut sent.message, &self.bug_state.last_vote)
-            {
+            if let Message::Accept { value, .. } = &mut sent.message {
                 value.clone_from(last_vote); // any vote of the highest ballot, as in Basic Paxos
             }
         }
@@ -75,7 +76,8 @@ impl<V: Value> WrongFast<V> {
         let voters = self.bug_state.voters.entry(value.clone()).or_default();
         voters.insert(from);
 
-        if voters.len() < members.len() * 3 / 4 {
+        let wrong_quorum_size = members.len() * 3 / 4;
+        if voters.len() < wrong_quorum_size {
             return None;
         }
         members.iter().find(|id| !voters.contains(*id))

@@ -1,4 +1,4 @@
-//! The Multi-Paxos bugs that affect membership changes.
+//! The Multi-Paxos bugs that affect membership changes. They are the *mutants* G1 to G9, each of which breaks one rule.
 //!
 //! Most of them count replies from the wrong nodes, which the real replica never does. Once the wrong nodes have
 //! replied, the wrapper therefore forges the messages that the replica is still waiting for.
@@ -39,30 +39,34 @@ impl<V: Value> WrongLog<V> {
             other => return vec![other],
         };
 
-        let id = self.replica.id();
+        let own_id = self.replica.id();
         let learned = self.replica.learner().learned();
         let old_voters = configuration.old.unwrap_or(configuration.members.quorums).members();
         let new_voters = configuration.members.voters();
-        let leaving = old_voters.difference(new_voters).without(id);
-        let joining = new_voters.difference(old_voters).without(id);
+        let leaving_voters = old_voters.difference(new_voters).without(own_id);
+        let joining_voters = new_voters.difference(old_voters).without(own_id);
 
         // A message to forge, and the nodes that it will appear to come from.
         let forged = match (bug, &message) {
             (_, Message::Accepted { ballot, slot }) => {
                 let value = self.count_vote(bug, &configuration, from, (*slot, *ballot));
-                value.map(|value| (NodeSet::only(id), Message::Learn { slot: *slot, value }))
+                value.map(|value| (NodeSet::only(own_id), Message::Learn { slot: *slot, value }))
             }
             // The candidate doesn't wait for some nodes, and acts as if they had promised without reporting a vote.
-            (Mutant::G3 | Mutant::G4, &Message::Promise { ballot, until: until @ Until::End, .. }) if from == id => {
+            (Mutant::G3 | Mutant::G4, &Message::Promise { ballot, until: until @ Until::End, .. })
+                if from == own_id =>
+            {
                 let promise = Message::Promise { ballot, from: learned, until, chosen: Slot(0), accepted: None };
-                Some((if bug == Mutant::G3 { joining } else { leaving }, promise))
+                Some((if bug == Mutant::G3 { joining_voters } else { leaving_voters }, promise))
             }
+            // The snapshot arrives without its membership.
             (Mutant::G6, Message::SnapshotAndMembers(part, _)) => {
                 return vec![Event::Receive { from, message: Message::Snapshot(part.clone()) }];
             }
-            // The replica wouldn't vote here, so the wrapper replays a vote record into it.
+            // G8 votes to retire the old voters before it has learned their slots. The replica wouldn't, so the wrapper
+            // replays a vote record into it.
             (Mutant::G8, &Message::Accept { ballot, slot, ref value, .. })
-                if matches!(self.parse_change(value), Some(Change::Settle(first)) if learned < first)
+                if matches!(self.parse_change(value), Some(Change::Settle(first_new_slot)) if learned < first_new_slot)
                     && self.replica.acceptor().promised() <= Some(ballot)
                     && !self.replica.acceptor().is_recovering() =>
             {
@@ -73,10 +77,10 @@ impl<V: Value> WrongLog<V> {
                 None
             }
             // A reply from an old voter counts as a reply from a new one.
-            (Mutant::G9, &Message::Alive { ballot, round, .. }) if leaving.contains(from) => Some((
-                new_voters.without(id).iter().take(1).collect(),
-                Message::Alive { ballot, round, learned: Slot(0) },
-            )),
+            (Mutant::G9, &Message::Alive { ballot, round, .. }) if leaving_voters.contains(from) => {
+                let one_new_voter = new_voters.without(own_id).iter().take(1).collect();
+                Some((one_new_voter, Message::Alive { ballot, round, learned: Slot(0) }))
+            }
             _ => None,
         };
 
@@ -87,8 +91,8 @@ impl<V: Value> WrongLog<V> {
         events
     }
 
-    /// G2 and G5: returns the slot and ballot in which this leader proposes a command that the real replica would
-    /// reject.
+    /// Returns the slot and ballot in which this leader proposes a command that the real replica would reject. G2
+    /// proposes beyond the window, and G5 proposes after it has been removed.
     fn forbidden_slot(&self, bug: Mutant, configuration: &Configuration) -> Option<(Slot, Ballot)> {
         let proposer = self.replica.proposer();
         let learned = self.replica.learner().learned();
@@ -116,15 +120,17 @@ impl<V: Value> WrongLog<V> {
     ) -> Option<Entry<V>> {
         let (slot, ballot) = proposal;
         let value = self.replica.acceptor().accepted(slot).filter(|vote| vote.ballot == ballot)?.value.clone();
-        let is_forbidden = self.bug_state.votes.contains_key(&proposal);
+        let is_forbidden_proposal = self.bug_state.votes.contains_key(&proposal);
 
         let quorums = match bug {
+            // The new voters decide on their own change.
             Mutant::G1 => self.new_voters_in(&value)?,
-            Mutant::G2 if is_forbidden => configuration.old.unwrap_or(configuration.members.quorums),
-            Mutant::G5 if is_forbidden => configuration.members.quorums,
+            Mutant::G2 if is_forbidden_proposal => configuration.old.unwrap_or(configuration.members.quorums),
+            Mutant::G5 if is_forbidden_proposal => configuration.members.quorums,
+            // The latest chosen change counts, even though the previous one isn't settled.
             Mutant::G7 if configuration.switch()? <= slot => {
-                let mut slots_since_change =
-                    (configuration.since.next().0..self.replica.learner().learned().0).rev().map(Slot);
+                let learned = self.replica.learner().learned();
+                let mut slots_since_change = (configuration.since.next().0..learned.0).rev().map(Slot);
                 slots_since_change.find_map(|slot| self.new_voters_in(self.replica.learner().chosen(slot)?))?
             }
             _ => return None,
@@ -132,6 +138,7 @@ impl<V: Value> WrongLog<V> {
 
         let voters = self.bug_state.votes.entry(proposal).or_insert(NodeSet::EMPTY);
         voters.insert(from);
+
         // In G5, the leader's own vote stands in for a missing one.
         let stand_in = quorums.members().difference(*voters).iter().take(usize::from(bug == Mutant::G5));
         quorums.is_phase2(voters.union(stand_in.collect())).then_some(value)

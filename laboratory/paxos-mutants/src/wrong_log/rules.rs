@@ -1,5 +1,6 @@
-//! The Multi-Paxos bugs that don't involve membership changes. In each function, the last line or the last arm of the
-//! `match` is the correct rule, which changes nothing.
+//! The Multi-Paxos bugs that don't involve membership changes. Each is a *mutant* that breaks one rule and has a code
+//! such as L7. In each function, the last line or the last arm of the `match` is the correct rule, which changes
+//! nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -64,17 +65,17 @@ impl<V: Value> Rules<Replica<V>> for WrongLog<V> {
                 out.set_timer(Timer::Election); // keeps leading, because no node has refused its ballot
                 Vec::new()
             }
-            (Some(Mutant::M15), Event::Request(Request::Read(read))) if self.replica.leads().is_some() => {
-                out.emit(Output::Readable(read)); // before it has learned all chosen slots
+            (Some(Mutant::M15), Event::Request(Request::Read(read_id))) if self.replica.leads().is_some() => {
+                out.emit(Output::Readable(read_id)); // before it has learned all chosen slots
                 Vec::new()
             }
-            (Some(Mutant::M16), Event::Request(Request::Read(read))) if self.replica.serves() => {
-                out.emit(Output::Readable(read)); // without checking with a quorum that it still leads
+            (Some(Mutant::M16), Event::Request(Request::Read(read_id))) if self.replica.serves() => {
+                out.emit(Output::Readable(read_id)); // without checking with a quorum that it still leads
                 Vec::new()
             }
-            (Some(Mutant::L13), Event::Request(Request::Read(read))) => {
-                self.bug_state.pending_reads.push(read);
-                vec![Event::Request(Request::Read(read))]
+            (Some(Mutant::L13), Event::Request(Request::Read(read_id))) => {
+                self.bug_state.pending_reads.push(read_id);
+                vec![Event::Request(Request::Read(read_id))]
             }
             (Some(Mutant::L11), Event::Start) => {
                 vec![Event::Start, Event::Timeout(Timer::Suspicion)] // skips the wait for earlier leases to expire
@@ -116,20 +117,7 @@ impl<V: Value> Rules<Replica<V>> for WrongLog<V> {
 
     fn alter_effects(&mut self, out: &mut Effects<V>) {
         match self.bug {
-            Some(Mutant::M17) => {
-                for sent in &out.sends {
-                    if let Message::Accept { slot, value, .. } = &sent.message {
-                        self.bug_state.proposed.insert(*slot, value.clone());
-                    }
-                }
-                for output in &mut out.outputs {
-                    if let Output::Chosen { slot, value } = output
-                        && let Some(own_proposal) = self.bug_state.proposed.get(slot)
-                    {
-                        *value = own_proposal.clone();
-                    }
-                }
-            }
+            Some(Mutant::M17) => self.report_own_proposals_as_chosen(out),
             Some(Mutant::M21) => {
                 for sent in &mut out.sends_after_sync {
                     if let Message::Promise { chosen, .. } = &mut sent.message {
@@ -145,6 +133,7 @@ impl<V: Value> Rules<Replica<V>> for WrongLog<V> {
 
     fn alter_record(&self, record: Record<V>) -> Option<Record<V>> {
         match (self.bug, record) {
+            // The vote in slot 0 is lost, and only the promise that it implies is restored.
             (Some(Mutant::L1), Record::Accepted(Slot(0), vote)) => {
                 let raises_promise = Some(vote.ballot) > self.replica.acceptor().promised();
                 raises_promise.then_some(Record::Promised(vote.ballot))
@@ -177,11 +166,13 @@ impl<V: Value> WrongLog<V> {
         let mut events = Vec::new();
         match (bug, &mut message) {
             (Mutant::M14, Message::Accepted { ballot, slot }) => self.deliver_early(from, *ballot, *slot, out),
+            // A promise for an older ballot counts for the current one.
             (Mutant::L2, Message::Promise { ballot, .. }) => {
                 *ballot = self.replica.proposer().opened().unwrap_or(*ballot).max(*ballot);
             }
-            (Mutant::L3, Message::Promise { until, .. }) => *until = Until::End,
-            (Mutant::L4, Message::Promise { accepted, .. }) => *accepted = None,
+            (Mutant::L3, Message::Promise { until, .. }) => *until = Until::End, // the first page is enough
+            (Mutant::L4, Message::Promise { accepted, .. }) => *accepted = None, // the reported vote is ignored
+            // A node that is catching up receives votes as if they were chosen values.
             (Mutant::L5, Message::Fetch { .. }) => {
                 for (slot, vote) in self.replica.acceptor().memory().votes {
                     out.send(NodeSet::only(from), Message::Learn { slot, value: vote.value });
@@ -221,10 +212,28 @@ impl<V: Value> WrongLog<V> {
         events
     }
 
+    /// M17: when a slot is chosen, reports this node's own proposal in it, whichever value was really chosen.
+    fn report_own_proposals_as_chosen(&mut self, out: &mut Effects<V>) {
+        for sent in &out.sends {
+            if let Message::Accept { slot, value, .. } = &sent.message {
+                self.bug_state.proposed.insert(*slot, value.clone());
+            }
+        }
+
+        for output in &mut out.outputs {
+            if let Output::Chosen { slot, value } = output
+                && let Some(own_proposal) = self.bug_state.proposed.get(slot)
+            {
+                *value = own_proposal.clone();
+            }
+        }
+    }
+
     /// M14: delivers a slot as soon as a quorum has voted in it, even if earlier slots are missing.
     fn deliver_early(&mut self, from: NodeId, ballot: Ballot, slot: Slot, out: &mut Effects<V>) {
         let voters = self.bug_state.votes.entry((slot, ballot)).or_insert(NodeSet::EMPTY);
         voters.insert(from);
+
         if let Some(vote) = self.replica.acceptor().accepted(slot)
             && vote.ballot == ballot
             && self.quorums.is_phase2(*voters)
@@ -258,6 +267,7 @@ impl<V: Value> WrongLog<V> {
             let value = self.replica.acceptor().accepted(slot)?.value.clone();
             Some(Event::Receive { from, message: Message::Learn { slot, value } })
         };
+
         (self.replica.learner().learned().0..chosen.0).map(Slot).map_while(learn).collect()
     }
 
@@ -281,20 +291,20 @@ impl<V: Value> WrongLog<V> {
         None
     }
 
-    /// L7: the same node also keeps reporting chosen slots in its old ballot.
+    /// L7: a node that no longer leads but hasn't been refused keeps reporting chosen slots in its old ballot.
     fn report_chosen_in_old_ballot(&mut self, out: &mut Effects<V>) {
         let learned = self.replica.learner().learned();
         if let Some(ballot) = self.replica.leads() {
-            let old_next_slot = self
-                .bug_state
-                .last_leadership
-                .filter(|last| last.ballot == ballot)
-                .map_or(Slot(0), |last| last.next_slot);
+            let old_next_slot = match self.bug_state.last_leadership {
+                Some(leadership) if leadership.ballot == ballot => leadership.next_slot,
+                _ => Slot(0),
+            };
             let slots_after_proposals = out.sends.iter().filter_map(|sent| match sent.message {
                 Message::Accept { slot, .. } => Some(slot.next()),
                 _ => None,
             });
             let next_slot = slots_after_proposals.fold(old_next_slot, Slot::max);
+
             // While the replica leads, it reports the chosen slots itself.
             self.bug_state.last_leadership = Some(Leadership { ballot, reported_chosen: learned, next_slot });
         } else if let Some(Leadership { ballot, reported_chosen, .. }) = &mut self.bug_state.last_leadership

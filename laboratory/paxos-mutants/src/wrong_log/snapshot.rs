@@ -1,5 +1,5 @@
-//! The bug in S2: the store's snapshots omit the responses that were sent to clients. The store passes its snapshots to
-//! the log, so the log's wrapper is where they are changed.
+//! The bug of the mutant S2: the store's snapshots omit the responses that were sent to clients. The store passes its
+//! snapshots to the log, so the log's wrapper is where they are changed.
 
 use paxos_kv::{Batch, Command, Found, Machine, Operation, Query, SessionId};
 use paxos_messages::{Bytes, Slot, multi::Entry};
@@ -19,10 +19,12 @@ pub(super) fn without_responses(upto: Slot, state: &Bytes) -> Bytes {
     let Ok(Found::Page(page)) = original.read(&all_keys) else { unreachable!("a range read returns a page") };
     let session_count = original.sessions() as u64;
     let mut commands: Vec<Command> = (0..=session_count).map(|nonce| Command::Open { nonce }).collect();
-    commands.extend(page.entries.into_iter().zip(0..).map(|((key, value), sequence)| {
+
+    let extra_session = SessionId(session_count + 1);
+    for ((key, value), sequence) in page.entries.into_iter().zip(0..) {
         let operation = Operation::Put { key, value };
-        Command::Do { session: SessionId(session_count + 1), sequence, acknowledged: 0, operation }
-    }));
+        commands.push(Command::Do { session: extra_session, sequence, acknowledged: 0, operation });
+    }
     rebuilt.apply(rebuilt.applied(), &Entry::Command(Batch::of(&commands)), |_| {});
 
     rebuilt.snapshot()

@@ -1,5 +1,5 @@
-//! The Raft bugs, apart from those in membership changes, which are in `members.rs`. The last arm of each `match` is
-//! the correct rule, which changes nothing.
+//! The Raft bugs, apart from those in membership changes, which are in `members.rs`. Each is a *mutant* that breaks one
+//! rule and has a code such as R3. The last arm of each `match` is the correct rule, which changes nothing.
 
 use std::collections::BTreeMap;
 
@@ -44,20 +44,27 @@ impl BugState {
     /// Records that `from`'s log matches this node's below `matched`, in `term`. Returns all nodes that have these
     /// slots.
     pub(super) fn record_match(&mut self, from: NodeId, term: Term, matched: Slot) -> NodeSet {
-        if self.matched.0 != term {
-            self.matched = (term, BTreeMap::new());
+        let (recorded_term, matched_ends) = &mut self.matched;
+        if *recorded_term != term {
+            *recorded_term = term;
+            matched_ends.clear();
         }
 
-        let end = self.matched.1.entry(from).or_insert(matched);
+        let end = matched_ends.entry(from).or_insert(matched);
         *end = matched.max(*end);
-        self.matched.1.iter().filter(|(_, end)| **end >= matched).map(|(id, _)| *id).collect()
+        matched_ends.iter().filter(|(_, end)| **end >= matched).map(|(id, _)| *id).collect()
     }
 
     /// Records a vote in `term`, and returns all nodes that have voted in that term.
     pub(super) fn record_vote(&mut self, from: NodeId, term: Term) -> NodeSet {
-        let earlier_voters = if self.votes.0 == term { self.votes.1 } else { NodeSet::EMPTY };
-        self.votes = (term, earlier_voters.with(from));
-        self.votes.1
+        let (recorded_term, voters) = &mut self.votes;
+        if *recorded_term != term {
+            *recorded_term = term;
+            *voters = NodeSet::EMPTY;
+        }
+
+        voters.insert(from);
+        *voters
     }
 }
 
@@ -72,12 +79,12 @@ impl<V: Value> Rules<Replica<V>> for WrongRaft<V> {
                 return [vec![event], forged_replies].concat();
             }
             (Some(bug), Event::Receive { from, message }) => self.alter_message(bug, *from, message, out),
-            (Some(Mutant::R7), Event::Request(Request::Read(read))) if self.replica.serves() => {
-                out.emit(Output::Readable(*read)); // without checking with a quorum that it still leads
+            (Some(Mutant::R7), Event::Request(Request::Read(read_id))) if self.replica.serves() => {
+                out.emit(Output::Readable(*read_id)); // without checking with a quorum that it still leads
                 return Vec::new();
             }
-            (Some(Mutant::R8), Event::Request(Request::Read(read))) if self.replica.leads().is_some() => {
-                out.emit(Output::Readable(*read)); // before an entry from its own term is committed
+            (Some(Mutant::R8), Event::Request(Request::Read(read_id))) if self.replica.leads().is_some() => {
+                out.emit(Output::Readable(*read_id)); // before an entry from its own term is committed
                 return Vec::new();
             }
             _ => {}
@@ -111,6 +118,7 @@ impl<V: Value> WrongRaft<V> {
         let log = self.replica.log();
         let own_term = self.replica.term();
         let is_rival_leader = |term: Term| own_term == term && self.replica.leads().is_some();
+
         match message {
             Message::AppendEntries { term, before, entry, .. } => {
                 let conflicts =
@@ -160,11 +168,12 @@ impl<V: Value> WrongRaft<V> {
             }
         }
 
+        let (appended_term, appended_end) = self.bug_state.appended;
         for sent in &mut out.sends {
             if let Message::Appended { term, matched, .. } = &mut sent.message
-                && *term == self.bug_state.appended.0
+                && *term == appended_term
             {
-                *matched = self.bug_state.appended.1;
+                *matched = appended_end;
             }
         }
     }
@@ -176,9 +185,10 @@ impl<V: Value> WrongRaft<V> {
         }
 
         self.bug_state.record_match(from, term, matched);
-        let matched_ends = &self.bug_state.matched.1;
+        let (_, matched_ends) = &self.bug_state.matched;
         let nodes_matching =
             |slot: Slot| matched_ends.iter().filter(|(_, end)| **end >= slot).map(|(id, _)| *id).collect::<NodeSet>();
+
         let chosen = matched_ends.values().copied().filter(|end| self.quorums.is_phase2(nodes_matching(*end))).max();
         self.bug_state.chosen = self.bug_state.chosen.max(chosen.unwrap_or(Slot(0)));
     }
@@ -187,6 +197,7 @@ impl<V: Value> WrongRaft<V> {
     /// reports these entries to the other nodes as committed.
     fn deliver_chosen(&mut self, out: &mut Effects<V>) {
         let state = &mut self.bug_state;
+        // Drop the replica's outputs for slots that have already been delivered.
         out.outputs.retain(|output| match output {
             Output::Chosen { slot, .. } if *slot < state.delivered => false,
             Output::Chosen { slot, .. } => {

@@ -1,5 +1,5 @@
-//! The bugs in how the service responds to its clients. The last arm of each `match` is the correct rule, which changes
-//! nothing.
+//! The bugs in how the service responds to its clients. The *mutant* S1 acknowledges a command as soon as it is
+//! proposed, and S3 reports proposed commands as failed when the leader steps down.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -86,9 +86,13 @@ impl<L: LogReplica> WrongService<L> {
         };
         let batches: Vec<Batch> = out.sends.iter().filter_map(|sent| proposed_batch(&sent.message)).collect();
 
-        let with_token = |batch: Batch| self.bug_state.unproposed.remove(&batch).map(|token| (token, batch));
-        let proposals: Vec<(u64, Batch)> = batches.into_iter().filter_map(with_token).collect();
-        self.bug_state.proposed.extend(proposals.iter().map(|(token, _)| *token));
+        let mut proposals = Vec::new();
+        for batch in batches {
+            if let Some(token) = self.bug_state.unproposed.remove(&batch) {
+                self.bug_state.proposed.insert(token);
+                proposals.push((token, batch));
+            }
+        }
         proposals
     }
 }

@@ -63,10 +63,12 @@ impl FromStr for ScriptRequest {
             [token, "open"] => client_request(token, Ask::Execute(Command::Open { nonce: parse_number(token)? })),
             [token, "get", key] => client_request(token, Ask::Read(Query::Get { key: key.as_bytes().into() })),
             [token, "append", key, suffix, "as", operation_id] => {
-                let (session, sequence) =
+                let (session_text, sequence_text) =
                     operation_id.split_once('.').ok_or("expected SESSION.SEQUENCE, such as 1.0")?;
+                let session = SessionId(parse_number(session_text)?);
+                let sequence = parse_number(sequence_text)?;
+
                 let operation = Operation::Append { key: key.as_bytes().into(), suffix: suffix.as_bytes().into() };
-                let (session, sequence) = (SessionId(parse_number(session)?), parse_number(sequence)?);
                 client_request(token, Ask::Execute(Command::Do { session, sequence, acknowledged: 0, operation }))
             }
             _ => Err(format!(
