@@ -1,4 +1,4 @@
-//! The checker, which records what really happens in a run and decides whether the run has failed.
+//! The checker, which records what really happens in a simulated run and decides whether the run has failed.
 //!
 //! | a run fails if | where this is checked |
 //! |---|---|
@@ -117,7 +117,10 @@ impl Checker {
 
     /// Counts an event, and returns how often it has now occurred.
     pub(crate) fn count(&self, event: &'static str) -> u64 {
-        *self.outcome.borrow_mut().event_counts.entry(event).and_modify(|count| *count += 1).or_insert(1)
+        let mut outcome = self.outcome.borrow_mut();
+        let count = outcome.event_counts.entry(event).or_default();
+        *count += 1;
+        *count
     }
 
     pub(crate) fn count_turn(&self) {
@@ -145,12 +148,14 @@ impl Checker {
             DocumentedLimit::UndetectedOldCopy => "runs ended because a peer could not notice an old copy",
             DocumentedLimit::MajorityLost => "runs ended because the majority was lost",
         };
+
         if !self.has_verdict.replace(true) {
             self.count(BEYOND_A_LIMIT);
             self.count(event);
         }
     }
 
+    /// Starts the history of a new cluster, and returns that cluster's identity.
     pub(crate) fn add_cluster(&self, initial_members: Quorums) -> Cluster {
         let mut clusters = self.clusters.borrow_mut();
         clusters.push(ClusterHistory {
@@ -174,16 +179,18 @@ impl Checker {
     pub(crate) fn on_configuration_chosen(&self, cluster: Cluster, chosen: &Configuration) {
         // For the same change, the configuration that no longer needs the old voters is the newer one.
         let version = |configuration: &Configuration| (configuration.members.number, configuration.old.is_none());
-        if version(chosen) > version(&self.configuration(cluster)) {
-            self.clusters.borrow_mut()[cluster.index].configuration = chosen.clone();
-            let learners = chosen.members.learners;
-            self.log(format_args!(
-                "  {cluster} has a new configuration (voters: {}; learners: {}){}",
-                format_nodes(chosen.members.voters()),
-                if learners.is_empty() { "none".to_owned() } else { format_nodes(learners) },
-                if chosen.old.is_some() { ", but still needs its old voters" } else { "" }
-            ));
+        if version(chosen) <= version(&self.configuration(cluster)) {
+            return;
         }
+        self.clusters.borrow_mut()[cluster.index].configuration = chosen.clone();
+
+        let learners = chosen.members.learners;
+        self.log(format_args!(
+            "  {cluster} has a new configuration (voters: {}; learners: {}){}",
+            format_nodes(chosen.members.voters()),
+            if learners.is_empty() { "none".to_owned() } else { format_nodes(learners) },
+            if chosen.old.is_some() { ", but still needs its old voters" } else { "" }
+        ));
     }
 
     /// Records that a node has applied `entry`, and checks that no other node applied a different one in that slot.

@@ -69,12 +69,14 @@ impl Client {
             cluster_view: ClusterView::with_bound_key(addresses.clone()),
             ..Self::new(world, CLIENT_MACHINE, addresses.clone())
         };
-        let survey = client
-            .run_survey(Survey::for_tool(addresses.keys().copied(), world.now(), world.now() + REQUEST_TIMEOUT), None)
-            .await;
-        client.trusted_cluster = Some(mutant::trusted_cluster(world.setup.mutant, survey.trusted_cluster().ok()?));
 
-        if client.legitimate_clusters.iter().flatten().any(|other| *other != intended_cluster) {
+        let deadline = world.now() + REQUEST_TIMEOUT;
+        let survey = Survey::for_tool(addresses.keys().copied(), world.now(), deadline);
+        let trusted_cluster = client.run_survey(survey, None).await.trusted_cluster().ok()?;
+        client.trusted_cluster = Some(mutant::trusted_cluster(world.setup.mutant, trusted_cluster));
+
+        // If most responses came from another cluster, the tool couldn't have known that it was the wrong one.
+        if client.legitimate_clusters.iter().flatten().any(|cluster| *cluster != intended_cluster) {
             world.checker.end_beyond_limit(DocumentedLimit::ToolMeetsOtherCluster);
         }
         client.legitimate_clusters = Some([intended_cluster].into());
@@ -86,12 +88,13 @@ impl Client {
     /// cluster.
     pub(crate) async fn request_from_leader(&mut self, request: Ask, session_era: Option<Era>) -> Option<Response> {
         let deadline = self.world.now() + REQUEST_TIMEOUT;
-        let mut backoff = ms(4);
+        let mut backoff = MIN_BACKOFF;
 
         while self.world.now() < deadline {
             let node = self.leader_search.next_node();
             let server = self.connect(node).await;
             let era = self.cluster_view.era();
+
             if let Some(session_era) = session_era {
                 let may_have_executed = true;
                 let action = WriteAction::decide(session_era, era, may_have_executed);
@@ -124,7 +127,7 @@ impl Client {
             }
 
             self.world.clock.sleep(backoff).await;
-            backoff = ms(250).min(2 * backoff);
+            backoff = MAX_BACKOFF.min(2 * backoff);
         }
         None
     }
@@ -134,8 +137,8 @@ impl Client {
     pub(crate) async fn query_membership(&mut self, request: Ask) -> Option<Response> {
         let deadline = self.world.now() + REQUEST_TIMEOUT;
         while self.world.now() < deadline {
-            let read_response =
-                self.request_from_leader(Ask::Read(Query::Get { key: [].as_slice().into() }), None).await?;
+            let any_read = Ask::Read(Query::Get { key: [].as_slice().into() });
+            let read_response = self.request_from_leader(any_read, None).await?;
             if let Some(reply) = self.send_once(&read_response.server, request.clone()).await {
                 return Some(Response { reply, ..read_response });
             }
@@ -159,13 +162,15 @@ impl Client {
     /// the sender.
     pub(crate) fn accept_reply(&mut self, reply: Reply, server: Rc<Server>) -> Response {
         let cluster = server.node.cluster;
-        if !self.legitimate_clusters.get_or_insert_with(|| [cluster].into()).contains(&cluster) {
+        let legitimate_clusters = self.legitimate_clusters.get_or_insert_with(|| [cluster].into());
+        if !legitimate_clusters.contains(&cluster) {
             let client_kind = if self.trusted_cluster.is_some() { "tool" } else { "client" };
             self.world.checker.fail_with_message(format!(
                 "a {client_kind} mistook a response from {cluster} at {} for one from its own cluster",
                 server.address
             ));
         }
+
         Response { reply, server, era: self.cluster_view.era() }
     }
 
@@ -185,15 +190,9 @@ impl Client {
         }
 
         for address in self.cluster_view.addresses(node) {
-            let reached = self
-                .world
-                .connect(&self.machine, &address, ATTEMPT_TIMEOUT)
-                .await
-                .ok()
-                .filter(|server| server.node.id == node);
-            let Some(server) = reached.filter(|server| {
-                self.trusted_cluster.iter().all(|trusted| trusted.check_for_client(&server.cluster_claim()).is_ok())
-            }) else {
+            let reached = self.world.connect(&self.machine, &address, ATTEMPT_TIMEOUT).await;
+            let Some(server) = reached.ok().filter(|server| server.node.id == node && self.may_connect_to(server))
+            else {
                 self.cluster_view.on_connect_failure(node, &address, era);
                 continue;
             };
@@ -202,23 +201,26 @@ impl Client {
                 self.connections.insert(node, (Rc::clone(&server), era));
                 return Some(server);
             };
+
+            // Find out whether another cluster has replaced the client's own.
             if rejection.needs_survey {
-                let survey =
-                    self.run_survey(self.new_survey(node), Some(self.cluster_view.configured_addresses().len())).await;
+                let address_count = self.cluster_view.configured_addresses().len();
+                let survey = self.run_survey(self.new_survey(node), Some(address_count)).await;
                 self.cluster_view.switch_if_replaced(&survey, era);
             }
         }
         None
     }
 
+    /// Whether `server` passes a tool's check of the cluster ID. Always true for other clients.
+    fn may_connect_to(&self, server: &Server) -> bool {
+        self.trusted_cluster.as_ref().is_none_or(|trusted| trusted.check_for_client(&server.cluster_claim()).is_ok())
+    }
+
     fn new_survey(&self, node: NodeId) -> Survey<NodeId> {
-        Survey::for_client(
-            self.cluster_view.configured_addresses().keys().copied(),
-            node,
-            ATTEMPT_TIMEOUT,
-            self.world.now(),
-            self.world.now() + REQUEST_TIMEOUT,
-        )
+        let nodes = self.cluster_view.configured_addresses().keys().copied();
+        let now = self.world.now();
+        Survey::for_client(nodes, node, ATTEMPT_TIMEOUT, now, now + REQUEST_TIMEOUT)
     }
 
     /// Runs a survey, and records which cluster the documentation allows the client to trust as a result. If
@@ -230,12 +232,9 @@ impl Client {
         world.clock.sleep(4 * world.random_delay()).await;
 
         // Every address that doesn't time out produces a result, in random order.
-        let mut attempts: Vec<_> = self
-            .cluster_view
-            .configured_addresses()
-            .iter()
-            .map(|(node, address)| (*node, world.try_reach(&self.machine, address)))
-            .collect();
+        let addresses = self.cluster_view.configured_addresses();
+        let mut attempts: Vec<_> =
+            addresses.iter().map(|(node, address)| (*node, world.try_reach(&self.machine, address))).collect();
         attempts.retain(|(_, reached)| reached.as_ref().err() != Some(&ConnectError::TimedOut));
         attempts.sort_by_cached_key(|_| world.random());
 
@@ -252,15 +251,19 @@ impl Client {
             }
         }
 
-        if self.legitimate_clusters.is_some() || (address_count.is_none() && !responding_clusters.is_empty()) {
+        // Record the cluster that has a majority, if any. A survey with an `address_count` only adds to earlier
+        // results.
+        let can_start_record = address_count.is_none() && !responding_clusters.is_empty();
+        if self.legitimate_clusters.is_some() || can_start_record {
             let survey_size = address_count.unwrap_or(responding_clusters.len());
-            let has_majority = |cluster: &&Cluster| {
-                2 * responding_clusters.iter().filter(|other| other == cluster).count() > survey_size
-            };
-            self.legitimate_clusters.get_or_insert_default().extend(responding_clusters.iter().find(has_majority));
+            let response_count = |cluster| responding_clusters.iter().filter(|other| **other == cluster).count();
+            let majority_cluster =
+                responding_clusters.iter().find(|cluster| 2 * response_count(**cluster) > survey_size);
+            self.legitimate_clusters.get_or_insert_default().extend(majority_cluster);
         }
 
-        world.clock.sleep(survey.wait_deadline().unwrap_or_default().saturating_sub(world.now())).await;
+        let remaining_wait = survey.wait_deadline().unwrap_or_default().saturating_sub(world.now());
+        world.clock.sleep(remaining_wait).await;
         survey
     }
 }
@@ -268,3 +271,6 @@ impl Client {
 // A real client's default timeouts for a whole request and for a single attempt.
 pub(crate) const REQUEST_TIMEOUT: Duration = ms(10_000);
 const ATTEMPT_TIMEOUT: Duration = ms(1_000);
+
+const MIN_BACKOFF: Duration = ms(4);
+const MAX_BACKOFF: Duration = ms(250);

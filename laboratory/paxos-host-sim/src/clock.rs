@@ -29,7 +29,6 @@ pub(crate) struct Clock {
 
 type TaskFuture = Pin<Box<dyn Future<Output = ()>>>;
 
-/// Identifies a task.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct TaskId {
     index: usize,
@@ -70,6 +69,7 @@ impl Clock {
         self.now.set(Duration::from_nanos(wake_nanos));
         self.current_task.set(task);
 
+        // Take the future out while it is polled, because it may spawn or cancel other tasks.
         let Some(mut future) = self.tasks.borrow_mut()[task.index].take() else { return };
         if future.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending() {
             self.tasks.borrow_mut()[task.index] = Some(future);
@@ -114,7 +114,8 @@ impl Clock {
     }
 
     fn schedule_wake_up(&self, task: TaskId, time: Duration) {
-        self.agenda.borrow_mut().enter(time.max(self.now()).as_nanos() as u64, task);
+        let wake_nanos = time.max(self.now()).as_nanos() as u64;
+        self.agenda.borrow_mut().enter(wake_nanos, task);
     }
 }
 

@@ -21,14 +21,15 @@ pub(crate) async fn run_watchdog(world: Rc<World>, server: Rc<Server>, mut watch
     loop {
         world.clock.sleep(WATCHDOG_INTERVAL).await;
         requests::update_misaddressed_nodes(&world, &server);
-        if !watchdog.tick(server.memory.borrow().replica.knows_leader()) {
+        let is_query_due = watchdog.tick(server.memory.borrow().replica.knows_leader());
+        if !is_query_due {
             continue;
         }
 
         let has_applied = server.memory.borrow().replica.report().learned > Slot(0);
         let mut other_nodes = known_addresses(&server.memory.borrow().roster);
         other_nodes.remove(&server.node.id);
-        let peers = query_statuses(&world, &server.node, &server.address, &other_nodes, RESPONSE_TIMEOUT).await;
+        let peer_statuses = query_statuses(&world, &server.node, &server.address, &other_nodes, RESPONSE_TIMEOUT).await;
 
         let memory = &mut *server.memory.borrow_mut();
         let query_round = QueryRound {
@@ -36,9 +37,10 @@ pub(crate) async fn run_watchdog(world: Rc<World>, server: Rc<Server>, mut watch
             is_removed: memory.roster.is_removed(),
             known_peers: memory.known_ids.data_ids().known_peers(),
             address_count: other_nodes.len(),
-            peers,
+            peers: peer_statuses,
             ..QueryRound::default()
         };
+
         match watchdog.evaluate(&query_round) {
             Verdict::Continue | Verdict::Warn(_) => {}
             Verdict::Removed => memory.roster.apply_change([], NodeSet::only(server.node.id)),
@@ -48,12 +50,12 @@ pub(crate) async fn run_watchdog(world: Rc<World>, server: Rc<Server>, mut watch
     }
 }
 
-/// Queries the nodes at `addresses` for their status, on behalf of `node`, which runs on the machine `from`. If the
-/// traffic to any address is dropped, this takes the whole `timeout`.
+/// Queries the nodes at `addresses` for their status, on behalf of `node`, which runs on `machine`. If the traffic to
+/// any address is dropped, this takes the whole `timeout`.
 pub(crate) async fn query_statuses(
     world: &World,
     node: &Rc<Node>,
-    from: &str,
+    machine: &str,
     addresses: &Addresses,
     timeout: Duration,
 ) -> Vec<PeerStatus> {
@@ -70,6 +72,7 @@ pub(crate) async fn query_statuses(
             &memory.roster,
             &memory.misaddressed_nodes,
         );
+
         PeerStatus {
             node: report.node,
             address: server.address.clone(),
@@ -81,12 +84,16 @@ pub(crate) async fn query_statuses(
         }
     };
 
-    let statuses = addresses.values().flat_map(|to| world.try_reach(from, to)).map(status_of).collect();
-    let times_out = addresses.values().any(|to| world.drops_traffic(from, to));
+    let reachable_servers = addresses.values().filter_map(|address| world.try_reach(machine, address).ok());
+    let statuses = reachable_servers.map(status_of).collect();
+
+    // The queries run in parallel and take four round trips.
+    let times_out = addresses.values().any(|address| world.drops_traffic(machine, address));
     world.clock.sleep(if times_out { timeout } else { 8 * world.random_delay() }).await;
     statuses
 }
 
+/// Returns every address in a node's list of peers.
 pub(crate) fn known_addresses(roster: &Roster<String>) -> Addresses {
     (0..NodeId::LIMIT).map(NodeId).filter_map(|node| Some((node, roster.address(node)?))).collect()
 }

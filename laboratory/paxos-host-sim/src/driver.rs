@@ -1,11 +1,14 @@
-//! The event loop of a running node. It feeds messages and requests to the replica and sends the replica's messages. It
-//! also keeps the host's readiness meter, past tracker and membership tracker informed of what the replica does.
+//! The event loop of a running node. It feeds messages and requests to the replica and sends the replica's messages.
+//!
+//! It also reports what the replica does to three parts of `paxos-host`. The readiness meter measures how far nodes
+//! lag, the past tracker detects a node that runs on an old copy of its data, and the membership tracker follows
+//! membership changes.
 
 use std::{convert::Infallible, iter, mem, rc::Rc, time::Duration};
 
 use paxos_host::{routes::REMOVAL_GRACE_PERIOD, start::RunOutcome};
 use paxos_kv::{Output, Request};
-use paxos_process::{Event, NodeSet};
+use paxos_process::{Event, NodeId, NodeSet};
 
 use crate::{
     links,
@@ -23,13 +26,12 @@ pub(crate) async fn run(world: &Rc<World>, server: &Rc<Server>) -> Result<RunOut
 
     loop {
         handle_events(world, server, events);
+
+        // Connect to any peers that the node has just learned about.
         for peer in server.memory.borrow().roster.peers().difference(linked_peers) {
             linked_peers.insert(peer);
-            server.tasks.borrow_mut().push(world.clock.spawn(links::maintain_connection(
-                Rc::clone(world),
-                Rc::clone(server),
-                peer,
-            )));
+            let link = links::maintain_connection(Rc::clone(world), Rc::clone(server), peer);
+            server.tasks.borrow_mut().push(world.clock.spawn(link));
         }
 
         let next_timer = server.memory.borrow().replica.next_timer().unwrap_or(Duration::MAX);
@@ -43,6 +45,7 @@ pub(crate) async fn run(world: &Rc<World>, server: &Rc<Server>) -> Result<RunOut
             return outcome;
         }
 
+        // The next batch consists of all inputs that have arrived by now.
         let inputs = first_input.into_iter().chain(iter::from_fn(|| world.clock.try_receive(&server.inbox)));
         let to_event = |input| match input {
             Input::Message(from, message) => Some(Event::Receive { from, message }),
@@ -80,31 +83,26 @@ fn stop_reason(server: &Server, now: Duration) -> Option<Result<RunOutcome, Exit
     let must_stop = server.has_left_cluster(server.node.id, now)
         || known_ids.data_loss_reason().is_some()
         || contradiction.is_some();
-    must_stop.then(|| {
-        Ok(RunOutcome {
-            is_removed: roster.is_removed(),
-            data_loss_reason: known_ids.data_loss_reason().map(Into::into),
-            contradiction: contradiction.clone(),
-        })
-    })
+    if !must_stop {
+        return None;
+    }
+
+    Some(Ok(RunOutcome {
+        is_removed: roster.is_removed(),
+        data_loss_reason: known_ids.data_loss_reason().map(Into::into),
+        contradiction: contradiction.clone(),
+    }))
 }
 
-/// Runs one turn of the replica with a batch of events, and acts on the effects.
+/// Passes a batch of events to the replica, which is called a *turn*, and acts on the effects.
 fn handle_events(world: &World, server: &Server, events: Vec<Event<Packet, Infallible, Request>>) {
     let memory = &mut *server.memory.borrow_mut();
     world.checker.count_turn();
     memory.readiness_meter.start_batch(world.now());
 
     for event in &events {
-        let Event::Receive { from, message } = event else { continue };
-        if *from != server.node.id {
-            memory.past_tracker.on_receive(*from, message.past);
-            memory.observations.last_received_at.insert(*from, world.now());
-        }
-        if let Some(chosen) = message.chosen {
-            memory.readiness_meter.on_chosen(*from, chosen);
-        } else if let Some(progress) = message.progress {
-            memory.readiness_meter.on_progress(*from, progress);
+        if let Event::Receive { from, message: packet } = event {
+            observe_packet(world, server, memory, *from, packet);
         }
     }
 
@@ -112,6 +110,7 @@ fn handle_events(world: &World, server: &Server, events: Vec<Event<Packet, Infal
     for (to, packet) in &effects.sends {
         send(world, server, memory, *to, packet);
     }
+
     for output in effects.outputs {
         match output {
             Output::Applied { slot, entry } => {
@@ -134,12 +133,26 @@ fn handle_events(world: &World, server: &Server, events: Vec<Event<Packet, Infal
         }
     }
 
-    memory
-        .readiness_meter
-        .end_batch(world.now(), Some(memory.replica.configuration()), &|| memory.connections.link_stats());
+    let configuration = memory.replica.configuration();
+    memory.readiness_meter.end_batch(world.now(), Some(configuration), &|| memory.connections.link_stats());
     track_membership(world, server, memory);
-    if let Some(missing) = memory.replica.missing_past() {
-        memory.known_ids.mark_old_copy(memory.past_tracker.on_missing_past(missing));
+
+    if let Some(missing_past) = memory.replica.missing_past() {
+        memory.known_ids.mark_old_copy(memory.past_tracker.on_missing_past(missing_past));
+    }
+}
+
+/// Records what a packet reveals about its sender's data and progress.
+fn observe_packet(world: &World, server: &Server, memory: &mut Memory, from: NodeId, packet: &Packet) {
+    if from != server.node.id {
+        memory.past_tracker.on_receive(from, packet.past);
+        memory.observations.last_received_at.insert(from, world.now());
+    }
+
+    if let Some(chosen) = packet.chosen {
+        memory.readiness_meter.on_chosen(from, chosen);
+    } else if let Some(progress) = packet.progress {
+        memory.readiness_meter.on_progress(from, progress);
     }
 }
 
@@ -152,11 +165,12 @@ fn send(world: &World, server: &Server, memory: &mut Memory, to: NodeSet, packet
     }
 
     for (_, connection) in memory.connections.by_peer.iter_mut().filter(|(peer, _)| to.contains(**peer)) {
-        if let Some(peer) =
-            connection.peer_server.upgrade().filter(|peer| !world.is_cut(&server.address, &peer.address))
+        if let Some(peer_server) = connection.peer_server.upgrade()
+            && !world.is_cut(&server.address, &peer_server.address)
         {
+            // As with TCP, a packet can't overtake an earlier one.
             connection.last_arrival = connection.last_arrival.max(world.now() + world.random_delay());
-            world.clock.post(&peer.inbox, connection.last_arrival, input());
+            world.clock.post(&peer_server.inbox, connection.last_arrival, input());
         }
     }
 }
@@ -165,13 +179,17 @@ fn send(world: &World, server: &Server, memory: &mut Memory, to: NodeSet, packet
 fn track_membership(world: &World, server: &Server, memory: &mut Memory) {
     let Memory { replica, known_ids, roster, membership_tracker, removal_deadlines, .. } = memory;
     if !membership_tracker.is_up_to_date(replica.configuration()) {
-        let tasks = membership_tracker.update(replica.configuration(), Some(replica.report().configuration), roster);
-        if tasks.has_changed {
+        let update = membership_tracker.update(replica.configuration(), Some(replica.report().configuration), roster);
+        if update.has_changed {
             known_ids.on_membership_change();
         }
-        if let Some(chosen) = tasks.to_store {
-            server.node.disk.borrow_mut().store_members(membership_tracker.founding_members().quorums, &chosen);
-            world.checker.on_configuration_chosen(server.node.cluster, &chosen);
+        if let Some(chosen_configuration) = update.to_store {
+            server
+                .node
+                .disk
+                .borrow_mut()
+                .store_members(membership_tracker.founding_members().quorums, &chosen_configuration);
+            world.checker.on_configuration_chosen(server.node.cluster, &chosen_configuration);
         }
     }
 

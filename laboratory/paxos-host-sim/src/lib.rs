@@ -56,7 +56,9 @@ pub fn simulate(setup: Setup) -> Outcome {
     }));
 
     if let Err(panic) = result {
-        let message = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref().copied());
+        // A panic's payload is a `String` or a `&str`, depending on whether its message was formatted.
+        let formatted_message = panic.downcast_ref::<String>().map(String::as_str);
+        let message = formatted_message.or(panic.downcast_ref::<&str>().copied());
         world.checker.fail(Violation::Panicked(message.unwrap_or("no message").into()));
     }
 

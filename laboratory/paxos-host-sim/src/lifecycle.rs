@@ -1,7 +1,8 @@
 //! The lifecycle of a simulated node, from its launch to its exit, as in `paxos-server/src/start`.
 //!
 //! [`start::next_step`] decides what a starting node does next, such as querying its peers, opening its data or running
-//! its replica. This file performs those steps.
+//! its replica. This file performs those steps. It also ends the run if the node reaches a [`DocumentedLimit`], which
+//! is an operator's mistake that no node could detect.
 
 use std::{collections::BTreeMap, convert::Infallible, rc::Rc, time::Duration};
 
@@ -36,8 +37,8 @@ use crate::{
 
 /// Starts a node that isn't running.
 pub(crate) fn launch(world: &Rc<World>, node: &Rc<Node>, flags: Flags) {
-    let previous_task =
-        node.task.replace(Some(world.clock.spawn(run_until_exit(Rc::clone(world), Rc::clone(node), flags))));
+    let task = world.clock.spawn(run_until_exit(Rc::clone(world), Rc::clone(node), flags));
+    let previous_task = node.task.replace(Some(task));
     assert_eq!(previous_task, None, "a node was started while it was already running");
     node.exit_reason.take();
 }
@@ -58,12 +59,11 @@ async fn run_until_exit(world: Rc<World>, node: Rc<Node>, flags: Flags) {
 
     world.checker.log(format_args!("  {node} exits because {reason}"));
     world.checker.count("exits of nodes");
-    if reason == refusal_exit(Refusal::Removed)
-        && !world.checker.configuration(node.cluster).may_stop().contains(node.id)
-    {
-        world
-            .checker
-            .fail_with_message(format!("{node} exited as a removed node before its cluster allowed it to stop"));
+
+    let may_stop = world.checker.configuration(node.cluster).may_stop().contains(node.id);
+    if reason == refusal_exit(Refusal::Removed) && !may_stop {
+        let message = format!("{node} exited as a removed node before its cluster allowed it to stop");
+        world.checker.fail_with_message(message);
     }
 
     node.task.take();
@@ -92,11 +92,12 @@ impl<'a> Incarnation<'a> {
         let disk = node.disk.borrow();
         let stored_members = disk.members_file.as_ref().map(|file| file.stored);
         let effective_rule = start::quorum_rule(intent, Some(quorum_rule), Rule::Majority);
+        let has_stored_peers = disk.members_file.as_ref().is_some_and(|file| file.peers.len() > 1);
 
         let options = Options {
             node: node.id,
             address: peers[&node.id].clone(),
-            knows_peers: peers.len() > 1 || disk.members_file.as_ref().is_some_and(|file| file.peers.len() > 1),
+            knows_peers: peers.len() > 1 || has_stored_peers,
             initial_members: assumed_initial_members(effective_rule, peers.keys().copied().collect(), stored_members)
                 .map_err(|_| ExitReason::InvalidOptions)?,
             intent,
@@ -115,6 +116,7 @@ impl<'a> Incarnation<'a> {
             disagreement: None,
             second_cluster: disk.second_cluster_marker.clone(),
         };
+
         Ok(Self {
             world,
             node,
@@ -138,13 +140,7 @@ impl<'a> Incarnation<'a> {
                 Step::Resume(plan) => self.run_server(plan, DATA_INTACT, "with its existing data").await?,
                 Step::Join(plan) => self.run_server(plan, DATA_INTACT, "as a new learner").await?,
                 Step::Recover(plan) => {
-                    let history = self.node.disk.borrow().history;
-                    if !history.replaces_lost_disk && !history.peers_met.is_empty() {
-                        self.world.checker.fail_with_message(format!(
-                            "{} treated its data as lost although it was intact",
-                            self.node
-                        ));
-                    }
+                    self.check_data_is_lost();
                     self.run_server(plan, DATA_LOST, "in recovery mode").await?;
                 }
                 Step::Refuse(refusal) => {
@@ -183,11 +179,19 @@ impl<'a> Incarnation<'a> {
     fn record_founding(&self, plan: RunPlan) {
         let history = &mut self.node.disk.borrow_mut().history;
         history.is_founder = true;
-        if plan.founds_alone
-            && (history.replaces_lost_disk
-                || plan.initial_members != self.world.checker.initial_members(self.node.cluster))
-        {
+
+        let has_wrong_members = plan.initial_members != self.world.checker.initial_members(self.node.cluster);
+        if plan.founds_alone && (history.replaces_lost_disk || has_wrong_members) {
             self.world.checker.end_beyond_limit(DocumentedLimit::UndetectedFalseFounder);
+        }
+    }
+
+    /// Fails the run if the node is about to recover from a data loss that hasn't happened.
+    fn check_data_is_lost(&self) {
+        let Self { world, node, .. } = self;
+        let history = node.disk.borrow().history;
+        if !history.replaces_lost_disk && !history.peers_met.is_empty() {
+            world.checker.fail_with_message(format!("{node} treated its data as lost although it was intact"));
         }
     }
 
@@ -195,16 +199,13 @@ impl<'a> Incarnation<'a> {
     /// member that has no votes can't tell whether a peer that it has never met belongs to its own cluster.
     fn check_refusal(&self, refusal: &Refusal) {
         let Refusal::OtherInitialMembers(peer, _) = refusal else { return };
-        let is_foreign_peer = self
-            .world
-            .servers
-            .borrow()
-            .get(&peer.address)
-            .is_some_and(|server| server.node.cluster != self.node.cluster);
-        if is_foreign_peer
-            && self.options.initial_members == self.world.checker.initial_members(self.node.cluster)
-            && !self.node.disk.borrow().history.peers_met.contains(peer.node)
-        {
+
+        let peer_cluster = self.world.servers.borrow().get(&peer.address).map(|server| server.node.cluster);
+        let is_foreign_peer = peer_cluster.is_some_and(|cluster| cluster != self.node.cluster);
+        let has_correct_members = self.options.initial_members == self.world.checker.initial_members(self.node.cluster);
+        let has_met_peer = self.node.disk.borrow().history.peers_met.contains(peer.node);
+
+        if is_foreign_peer && has_correct_members && !has_met_peer {
             self.world.checker.end_beyond_limit(DocumentedLimit::EmptyNodeMeetsOtherCluster);
         }
     }
@@ -219,8 +220,8 @@ impl<'a> Incarnation<'a> {
     }
 
     async fn query_peers(&self, timeout: Duration) -> Vec<PeerStatus> {
-        query_statuses(self.world, self.node, &self.options.address, &known_addresses(&self.build_roster()), timeout)
-            .await
+        let addresses = known_addresses(&self.build_roster());
+        query_statuses(self.world, self.node, &self.options.address, &addresses, timeout).await
     }
 
     async fn query_leader(
@@ -238,13 +239,15 @@ impl<'a> Incarnation<'a> {
             LeaderRequest::Members => client.query_membership(Ask::Members).await?,
             LeaderRequest::InitialMembers => client.query_membership(Ask::Founding).await?,
             LeaderRequest::AnyCommand => {
-                client.request_from_leader(Ask::Execute(Command::Open { nonce: self.world.random() }), None).await?
+                let open_session = Ask::Execute(Command::Open { nonce: self.world.random() });
+                client.request_from_leader(open_session, None).await?
             }
         };
 
         if response.server.node.cluster != self.node.cluster {
             self.world.checker.end_beyond_limit(DocumentedLimit::EmptyNodeMeetsOtherCluster);
         }
+
         Some(match response.reply {
             Reply::Members(report) => LeaderResponse::Members(*report),
             Reply::Founding { members, protocol } => LeaderResponse::InitialMembers(members.quorums, protocol),
@@ -261,14 +264,15 @@ impl<'a> Incarnation<'a> {
             self.alive_members = report.alive;
         }
 
-        if data::change_before_opening_log(disk.has_founding_marker, disk.log_identity.is_some())
-            == Some(Change::RemoveMarker)
-        {
+        let marker_change = data::change_before_opening_log(disk.has_founding_marker, disk.log_identity.is_some());
+        if marker_change == Some(Change::RemoveMarker) {
             disk.has_founding_marker = false;
         }
-        if *disk.log_identity.get_or_insert_with(|| membership_text(&plan.initial_members))
-            != membership_text(&plan.initial_members)
-        {
+
+        // Create the log, or check that the existing one has the same initial members.
+        let expected_identity = membership_text(&plan.initial_members);
+        let log_identity = disk.log_identity.get_or_insert_with(|| expected_identity.clone());
+        if *log_identity != expected_identity {
             return Err(ExitReason::LogOfOtherMembers);
         }
 
@@ -277,10 +281,9 @@ impl<'a> Incarnation<'a> {
             Some(data_ids) if data_ids.is_loss_unproved() => KnownFile::LossUnproved,
             Some(_) => KnownFile::Present,
         };
-        let (changes, origin) = data::open(
-            plan.startup_mode,
-            data::Files { records: disk.log.classify_records(), has_mark: disk.has_founding_marker, known: known_file },
-        );
+        let files =
+            data::Files { records: disk.log.classify_records(), has_mark: disk.has_founding_marker, known: known_file };
+        let (changes, origin) = data::open(plan.startup_mode, files);
 
         for change in changes {
             match change {
@@ -308,8 +311,8 @@ impl<'a> Incarnation<'a> {
         });
 
         world.checker.log(format_args!("  {node} is running {description}"));
-        let watchdog_task =
-            run_watchdog(Rc::clone(world), Rc::clone(&server), LeaderWatchdog::new(self.options.clone(), plan));
+        let watchdog = LeaderWatchdog::new(self.options.clone(), plan);
+        let watchdog_task = run_watchdog(Rc::clone(world), Rc::clone(&server), watchdog);
         server.tasks.borrow_mut().push(world.clock.spawn(watchdog_task));
         let outcome = driver::run(world, &server).await?;
 
@@ -318,7 +321,8 @@ impl<'a> Incarnation<'a> {
             NextAction::Exit => unreachable!("simulated nodes are killed rather than shut down"),
             NextAction::Refuse(refusal) => return Err(refusal_exit(refusal)),
             NextAction::MarkSecondCluster(reason) => {
-                return Err(refusal_exit(Refusal::SecondCluster(disk.second_cluster_marker.insert(reason).clone())));
+                disk.second_cluster_marker = Some(reason.clone());
+                return Err(refusal_exit(Refusal::SecondCluster(reason)));
             }
             NextAction::Recover(_) => {
                 disk.history.is_founder = false;
@@ -343,6 +347,7 @@ impl<'a> Incarnation<'a> {
         let Self { world, node, .. } = self;
         let mut roster = self.build_roster();
         roster.call_first(self.alive_members);
+
         let disk = &mut *node.disk.borrow_mut();
         let data_id = u128::from(world.random()).to_le_bytes();
         let mut known_ids =
@@ -362,6 +367,7 @@ impl<'a> Incarnation<'a> {
             }
             .build(&world.setup)
         };
+
         // The membership tracker starts from the initial configuration, which is that of a replica with an empty log.
         let mut empty_log = Log::default();
         let membership_tracker = MembershipTracker::new(
@@ -372,6 +378,7 @@ impl<'a> Incarnation<'a> {
 
         let mut past_tracker = PastTracker::new(node.id, world.random());
         past_tracker.on_replayed(&|peer| replica.past(peer), (0..NodeId::LIMIT).map(NodeId).collect());
+
         Ok(Memory {
             replica,
             known_ids,

@@ -48,6 +48,7 @@ async fn connect(world: &World, server: &Rc<Server>, peer: NodeId) -> Option<Rc<
             &mut handshake(world, &peer_server, &mut peer_server.memory.borrow_mut()),
             NodeSet::EMPTY,
         );
+
         for endpoint in [server, &peer_server] {
             world.clock.post(&endpoint.inbox, world.now(), Input::StateChanged);
         }
@@ -94,19 +95,16 @@ fn check_handshake(world: &World, server: &Server, peer: &Server) {
         if may_be_misled(world, server) || may_be_misled(world, peer) {
             world.checker.end_beyond_limit(DocumentedLimit::EmptyNodeMeetsOtherCluster);
         } else {
-            world
-                .checker
-                .fail_with_message(format!("{node} connected to {}, which belongs to a different cluster", peer.node));
+            let message = format!("{node} connected to {}, which belongs to a different cluster", peer.node);
+            world.checker.fail_with_message(message);
         }
-    } else if let Some(copy_past) = history.old_copy_past {
-        if peer
-            .memory
-            .borrow()
-            .observations
-            .peer_pasts
-            .get(&node.id)
-            .is_some_and(|latest_past| copy_past.lacks(*latest_past).is_some())
-        {
+        return;
+    }
+
+    // A peer can detect an old copy only if it has heard of data that the copy is missing.
+    if let Some(copy_past) = history.old_copy_past {
+        let reported_past = peer.memory.borrow().observations.peer_pasts.get(&node.id).copied();
+        if reported_past.is_some_and(|past| copy_past.lacks(past).is_some()) {
             world.checker.fail_with_message(format!(
                 "{node} kept running on an outdated copy although {} knows of its newer data",
                 peer.node
@@ -114,13 +112,14 @@ fn check_handshake(world: &World, server: &Server, peer: &Server) {
         } else {
             world.checker.end_beyond_limit(DocumentedLimit::UndetectedOldCopy);
         }
-    } else if history.is_founder
-        && history.peers_met.is_empty()
-        && peer_history.is_founder
-        && !peer_history.peers_met.contains(node.id)
-    {
-        let has_wrong_members = server.memory.borrow().membership_tracker.founding_members().quorums
-            != world.checker.initial_members(node.cluster);
+        return;
+    }
+
+    // A founder that has never met the node can't tell that it was wrongly started with `--new-cluster`.
+    let is_new_founder = history.is_founder && history.peers_met.is_empty();
+    if is_new_founder && peer_history.is_founder && !peer_history.peers_met.contains(node.id) {
+        let founding_members = server.memory.borrow().membership_tracker.founding_members().quorums;
+        let has_wrong_members = founding_members != world.checker.initial_members(node.cluster);
         if history.replaces_lost_disk || has_wrong_members {
             world.checker.end_beyond_limit(DocumentedLimit::UndetectedFalseFounder);
         }
@@ -141,8 +140,9 @@ fn may_be_misled(world: &World, server: &Server) -> bool {
         || own_cluster_servers.iter().all(|peer| peer.membership_text != server.membership_text);
     let disk = server.node.disk.borrow();
     let has_met_no_peer = disk.history.peers_met.is_empty();
-    (has_met_no_peer && has_no_usable_peer)
-        || ((has_met_no_peer || disk.log.classify_records().are_unused()) && !foreign_servers.is_empty())
+    let has_no_data = has_met_no_peer || disk.log.classify_records().are_unused();
+
+    (has_met_no_peer && has_no_usable_peer) || (has_no_data && !foreign_servers.is_empty())
 }
 
 /// Receives the peer's heartbeats until the connection closes. Each heartbeat carries the peer's *past*, a summary of

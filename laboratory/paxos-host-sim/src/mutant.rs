@@ -19,17 +19,20 @@ pub enum Mutant {
     ToolIgnoresClusterId,
 }
 
-/// With [`Mutant::TracksOnlyOneChange`], resets `change_gate` whenever the requested change differs from the previous
-/// one.
+/// With [`Mutant::TracksOnlyOneChange`], resets `change_gate`, which holds the waiting membership changes, whenever the
+/// requested change differs from the previous one.
 pub(crate) fn before_gate_check(
     mutant: Option<Mutant>,
     change_gate: &mut ChangeGate,
     last_requested_change: &mut Option<Members>,
     next_members: &Members,
 ) {
-    if mutant == Some(Mutant::TracksOnlyOneChange)
-        && last_requested_change.replace(next_members.clone()).as_ref() != Some(next_members)
-    {
+    if mutant != Some(Mutant::TracksOnlyOneChange) {
+        return;
+    }
+
+    let previous_change = last_requested_change.replace(next_members.clone());
+    if previous_change.as_ref() != Some(next_members) {
         *change_gate = ChangeGate::default();
     }
 }

@@ -52,6 +52,7 @@ pub(crate) struct Flags {
     /// The addresses in `--peers`, including the node's own.
     pub(crate) peers: Addresses,
     pub(crate) quorum_rule: Rule,
+    /// Whether the node is started with `--expect-data`, which forbids starting without a log.
     pub(crate) expects_data: bool,
 }
 
@@ -132,12 +133,15 @@ pub(crate) type ResponseMailbox = Rc<Mailbox<Option<Reply>>>;
 pub(crate) struct Memory {
     pub(crate) replica: Box<dyn Replica>,
     pub(crate) known_ids: KnownIds<InMemoryDirectory>,
+    /// The node's peers and their addresses.
     pub(crate) roster: Roster<String>,
+    /// Tracks what each node is known to have stored (its *past*), to detect old copies.
     pub(crate) past_tracker: PastTracker,
     pub(crate) membership_tracker: MembershipTracker,
     pub(crate) readiness_meter: ReadinessMeter,
+    /// Holds membership changes back until the leader knows which nodes are up to date.
     pub(crate) change_gate: ChangeGate,
-    /// The most recently requested membership change. Only a mutant uses it.
+    /// The most recently requested membership change. Only the deliberate bug in `mutant.rs` uses it.
     pub(crate) last_requested_change: Option<Members>,
     pub(crate) misaddressed_nodes: MisaddressedNodes,
     /// A peer whose status contradicts this node's initial members, if the watchdog has found one.
@@ -235,7 +239,10 @@ impl fmt::Display for Flags {
         if self.quorum_rule != Rule::Majority {
             write!(f, " --quorums '{}'", self.quorum_rule)?;
         }
-        f.write_str(if self.expects_data { " --expect-data" } else { "" })?;
+        if self.expects_data {
+            f.write_str(" --expect-data")?;
+        }
+
         f.write_str(match self.intent {
             Intent::NewCluster => " --new-cluster",
             Intent::Join => " --join",
@@ -276,5 +283,6 @@ impl fmt::Display for ExitReason {
 
 /// Formats addresses as they appear on a command line, such as `1=m1,2=m2`.
 pub(crate) fn format_addresses(addresses: &Addresses) -> String {
-    Vec::from_iter(addresses.iter().map(|(NodeId(id), address)| format!("{id}={address}"))).join(",")
+    let entries: Vec<_> = addresses.iter().map(|(NodeId(id), address)| format!("{id}={address}")).collect();
+    entries.join(",")
 }

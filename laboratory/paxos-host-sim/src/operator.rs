@@ -37,11 +37,13 @@ pub(crate) async fn run(world: Rc<World>) {
     for step_number in 1.. {
         // Each step has its own random stream, so that disabling one kind of fault doesn't change the other steps.
         operator.rng = step_rng(world.setup.seed, step_number);
+
         let max_delay = *[ms(30), ms(500), ms(2_000), ms(2_000)].choose(&mut operator.rng).expect("there are pauses");
         world.clock.sleep(operator.rng.random_range(ms(0)..max_delay)).await;
         if world.now() >= world.setup.fault_period {
             break;
         }
+
         operator.take_random_step().await;
     }
 
@@ -82,7 +84,7 @@ struct Installation {
     old_members_file: Option<MembersFile>,
 }
 
-/// A step that the operator can take during the fault period.
+/// A step that the operator can take during the fault period, the first phase of a run.
 #[derive(Clone, Copy)]
 enum Step {
     Fault(Kind),
@@ -124,6 +126,7 @@ const STEP_WEIGHTS: [(Step, u32); 18] = [
 impl Operator {
     fn new(world: &Rc<World>) -> Self {
         let mut rng = step_rng(world.setup.seed, 0);
+        // One in ten runs with membership changes starts from a single node.
         let grows_from_one = rng.random_bool(0.1) && world.setup.spare_members > 0;
         let founders = if grows_from_one { NodeSet::first(1) } else { world.setup.initial_members.members() };
         let initial_addresses: Addresses = founders.iter().map(|node| (node, format!("m{}", node.0))).collect();
@@ -145,9 +148,9 @@ impl Operator {
     /// Takes a random step. Returns `None` if the setup disables that step or it isn't currently possible.
     async fn take_random_step(&mut self) -> Option<()> {
         let setup = &self.world.setup;
-        let &(chosen_step, _) =
-            STEP_WEIGHTS.choose_weighted(&mut self.rng, |(_, weight)| *weight).expect("there are steps");
-        match chosen_step {
+        let &(step, _) = STEP_WEIGHTS.choose_weighted(&mut self.rng, |(_, weight)| *weight).expect("there are steps");
+
+        match step {
             Step::Fault(kind) if setup.faults.contains(&kind) => self.inject_fault(kind)?,
             Step::Heal => self.heal(),
             Step::StartStoppedNodes => self.start_stopped_nodes(),
@@ -190,11 +193,8 @@ impl Operator {
     }
 
     fn nodes_where(&self, predicate: impl Fn(&Installation) -> bool) -> NodeSet {
-        self.installations
-            .values()
-            .filter(|installation| predicate(installation))
-            .map(|installation| installation.node.id)
-            .collect()
+        let matching = self.installations.values().filter(|installation| predicate(installation));
+        matching.map(|installation| installation.node.id).collect()
     }
 
     /// Returns the nodes that aren't permanently down, including any that have been removed from the cluster.
@@ -222,12 +222,13 @@ impl Operator {
         nodes.iter().map(|node| (node, self.address(node))).collect()
     }
 
+    /// Returns the name of an unused machine, which also serves as its address.
     fn new_machine(&mut self) -> String {
         self.machine_count += 1;
         format!("m{}", self.machine_count)
     }
 
-    /// Returns a tool that is configured with the addresses of the surviving members.
+    /// Returns a command-line tool that is configured with the addresses of the surviving members.
     fn tool(&self) -> Tool {
         let addresses = self.addresses(self.configuration().nodes().intersection(self.surviving_nodes()));
         Tool {
@@ -261,10 +262,13 @@ impl Operator {
     }
 
     fn start_with_flags(&mut self, id: NodeId, flags: Flags) {
-        self.installation_mut(id).has_wrong_flags = flags != self.installations[&id].flags;
+        let has_wrong_flags = flags != self.installations[&id].flags;
+        self.installation_mut(id).has_wrong_flags = has_wrong_flags;
+
         let node = &self.installations[&id].node;
-        let note = if self.installations[&id].has_wrong_flags { "   # differs from its service file" } else { "" };
-        self.log(format_args!("{} {node} {flags}{note}", if node.task.get().is_some() { "restart" } else { "start" }));
+        let verb = if node.task.get().is_some() { "restart" } else { "start" };
+        let note = if has_wrong_flags { "   # differs from its service file" } else { "" };
+        self.log(format_args!("{verb} {node} {flags}{note}"));
 
         lifecycle::kill(&self.world, node);
         lifecycle::launch(&self.world, node, flags);
@@ -272,10 +276,11 @@ impl Operator {
 
     /// Starts all surviving nodes that are down, except removed nodes that have exited by themselves.
     fn start_stopped_nodes(&mut self) {
-        let retired_nodes = self
-            .nodes_where(|installation| installation.node.exit_reason.borrow().is_some())
-            .intersection(self.configuration().may_stop());
-        for node in self.surviving_nodes().difference(self.running_nodes()).difference(retired_nodes) {
+        let exited_nodes = self.nodes_where(|installation| installation.node.exit_reason.borrow().is_some());
+        let retired_nodes = exited_nodes.intersection(self.configuration().may_stop());
+        let stopped_nodes = self.surviving_nodes().difference(self.running_nodes());
+
+        for node in stopped_nodes.difference(retired_nodes) {
             self.start(node);
         }
     }

@@ -34,8 +34,8 @@ pub(crate) trait Replica {
 /// A type-erased protocol message, along with the facts that the host extracts from it.
 #[derive(Clone)]
 pub(crate) struct Packet {
-    message: Rc<dyn Any>,
-    /// What the message proves that its sender has stored.
+    payload: Rc<dyn Any>,
+    /// What the message proves that its sender has stored, which is called the sender's *past*.
     pub(crate) past: Past,
     /// The first slot that the sender doesn't know to be chosen, if the message says so.
     pub(crate) chosen: Option<Slot>,
@@ -55,8 +55,7 @@ pub(crate) struct TurnEffects {
 /// A node's simulated write-ahead log.
 #[derive(Clone, Default)]
 pub(crate) struct Log {
-    /// The type-erased records, each with a flag that says whether it starts a recovery.
-    records: Vec<(Rc<dyn Any>, bool)>,
+    records: Vec<ErasedRecord>,
     /// The number of records that are durable.
     synced_len: usize,
     /// Whether a slow sync is in progress. The process keeps running in the meantime.
@@ -65,9 +64,16 @@ pub(crate) struct Log {
     bookmark: Option<Rc<dyn Any>>,
 }
 
+/// A log record whose type is hidden.
+#[derive(Clone)]
+struct ErasedRecord {
+    value: Rc<dyn Any>,
+    starts_recovery: bool,
+}
+
 impl Log {
     pub(crate) fn classify_records(&self) -> Records {
-        Records::classify(&self.records, |(_, starts_recovery)| *starts_recovery)
+        Records::classify(&self.records, |record| record.starts_recovery)
     }
 
     /// Discards the unsynced records, as a crash would. Returns whether a slow sync was in progress.
@@ -78,7 +84,16 @@ impl Log {
 
     fn push<R: StoreNode>(&mut self, record: R::Record) {
         let starts_recovery = R::recovers(&record) == Some(true);
-        self.records.push((Rc::new(record), starts_recovery));
+        self.records.push(ErasedRecord { value: Rc::new(record), starts_recovery });
+    }
+
+    /// Replaces all records with a durable checkpoint of `process`.
+    fn compact<R: StoreNode>(&mut self, process: &R) {
+        self.records.clear();
+        for record in process.checkpoint() {
+            self.push::<R>(record);
+        }
+        self.synced_len = self.records.len();
     }
 }
 
@@ -117,8 +132,8 @@ impl Visitor<String> for ReplicaBuilder<'_> {
         {
             process = process.with_bookmark(downcast(bookmark));
         }
-        for (record, _) in &log.records {
-            process.replay(downcast(record));
+        for record in &log.records {
+            process.replay(downcast(&record.value));
         }
         log.synced_len = log.records.len();
         log.is_syncing = false;
@@ -140,17 +155,23 @@ struct TypedReplica<R: StoreNode> {
     /// The deadline of each running timer.
     timers: BTreeMap<R::Timer, Duration>,
     rng: ChaCha8Rng,
-    /// When the previous turn took place. A node that is briefly idle syncs the records that no vote is waiting for.
+    /// When the previous turn took place.
     last_turn_at: Duration,
     has_slow_disk: bool,
-    /// The slow sync in progress, if any: when it finishes, and the votes that are waiting for it. It also covers any
-    /// records that are written in the meantime.
-    slow_sync: Option<(Duration, Vec<Outgoing<R::Message>>)>,
+    slow_sync: Option<SlowSync<R::Message>>,
+}
+
+/// A sync that is in progress on a slow disk. It also covers any records that are written in the meantime.
+struct SlowSync<M> {
+    finishes_at: Duration,
+    waiting_votes: Vec<Outgoing<M>>,
 }
 
 impl<R: StoreNode> Replica for TypedReplica<R> {
     fn turn(&mut self, events: Vec<Event<Packet, Infallible, Request>>, now: Duration, log: &mut Log) -> TurnEffects {
         let Self { process, timers, rng, last_turn_at, has_slow_disk, slow_sync } = self;
+
+        // A node that has been idle for `QUIET` has synced the records that no vote was waiting for.
         let previous_turn_at = mem::replace(last_turn_at, now);
         if now >= previous_turn_at + QUIET && slow_sync.is_none() {
             log.synced_len = log.records.len();
@@ -160,7 +181,7 @@ impl<R: StoreNode> Replica for TypedReplica<R> {
             timers.extract_if(.., |_, deadline| *deadline <= now).map(|(timer, _)| Event::Timeout(timer)).collect();
         batch.extend(events.into_iter().map(|event| match event {
             Event::Start => Event::Start,
-            Event::Receive { from, message } => Event::Receive { from, message: downcast(&message.message) },
+            Event::Receive { from, message: packet } => Event::Receive { from, message: downcast(&packet.payload) },
             Event::Request(request) => Event::Request(request),
         }));
         let mut out = Effects::new();
@@ -169,13 +190,14 @@ impl<R: StoreNode> Replica for TypedReplica<R> {
         // A leader with a slow disk holds its votes back until a sync of random length has finished.
         let is_leader = || process.counters().is_some_and(|status| status.leads);
         if slow_sync.is_none() && *has_slow_disk && !out.sends_after_sync.is_empty() && is_leader() {
-            *slow_sync = Some((now + rng.random_range(Duration::ZERO..MAX_SYNC_DURATION), Vec::new()));
+            let finishes_at = now + rng.random_range(Duration::ZERO..MAX_SYNC_DURATION);
+            *slow_sync = Some(SlowSync { finishes_at, waiting_votes: Vec::new() });
         }
-        if let Some((_, votes)) = slow_sync {
-            votes.append(&mut out.sends_after_sync);
+        if let Some(sync) = slow_sync {
+            sync.waiting_votes.append(&mut out.sends_after_sync);
         }
-        if let Some((_, votes)) = slow_sync.take_if(|(finishes_at, _)| *finishes_at <= now) {
-            out.sends_after_sync.extend(votes);
+        if let Some(finished_sync) = slow_sync.take_if(|sync| sync.finishes_at <= now) {
+            out.sends_after_sync.extend(finished_sync.waiting_votes);
         }
         log.is_syncing = slow_sync.is_some();
 
@@ -183,24 +205,21 @@ impl<R: StoreNode> Replica for TypedReplica<R> {
         let mut environment = TurnEnvironment::<R> { log, timers, rng, now, effects: TurnEffects::default() };
         let Ok(()) = turn(process, [], &mut out, &mut environment);
         let effects = environment.effects;
-        log.bookmark = process.bookmark().map(|bookmark| Rc::new(bookmark) as _).or(log.bookmark.take());
+        if let Some(bookmark) = process.bookmark() {
+            log.bookmark = Some(Rc::new(bookmark));
+        }
 
         // Occasionally compact a long log into a checkpoint.
-        if slow_sync.is_none()
-            && log.records.len() > CHECKPOINT_THRESHOLD_RECORDS
-            && rng.random_ratio(1, TURNS_PER_CHECKPOINT)
-        {
-            log.records.clear();
-            for record in process.checkpoint() {
-                log.push::<R>(record);
-            }
-            log.synced_len = log.records.len();
+        let is_log_long = log.records.len() > CHECKPOINT_THRESHOLD_RECORDS;
+        if slow_sync.is_none() && is_log_long && rng.random_ratio(1, TURNS_PER_CHECKPOINT) {
+            log.compact(process);
         }
         effects
     }
 
     fn next_timer(&self) -> Option<Duration> {
-        self.timers.values().chain(self.slow_sync.iter().map(|(finishes_at, _)| finishes_at)).min().copied()
+        let sync_deadline = self.slow_sync.as_ref().map(|sync| sync.finishes_at);
+        self.timers.values().copied().chain(sync_deadline).min()
     }
 
     fn configuration(&self) -> &Configuration {
@@ -242,7 +261,7 @@ impl<R: StoreNode> Environment<R> for TurnEnvironment<'_, R> {
                 past: R::past_in(&message),
                 chosen: R::chosen_in(&message),
                 progress: R::progress_in(&message),
-                message: Rc::new(message),
+                payload: Rc::new(message),
             };
             self.effects.sends.push((to, packet));
         }

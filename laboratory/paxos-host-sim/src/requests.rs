@@ -1,6 +1,7 @@
 //! How a simulated node handles client requests before and after its replica does, as in `paxos-server/src/node`.
 //!
-//! Most requests go straight to the replica. A membership change must first pass the leader's checks.
+//! Most requests go straight to the replica. A membership change must first pass two checks: the *change gate* holds it
+//! back until the leader knows which nodes are up to date, and test calls confirm that the new members can connect.
 
 use paxos_host::{
     change_gate::ChangeRejection,
@@ -8,6 +9,7 @@ use paxos_host::{
 };
 use paxos_kv::{Ask, Reply, Request};
 use paxos_members::{Members, Objection};
+use paxos_process::NodeSet;
 
 use crate::{
     mutant,
@@ -33,6 +35,7 @@ pub(crate) fn receive(
         }),
         _ => None,
     };
+
     if immediate_reply.is_some() {
         world.clock.post(&response_mailbox, world.now() + world.random_delay(), immediate_reply);
         return None;
@@ -76,6 +79,7 @@ fn check_change_gate(world: &World, server: &Server, next_members: &Members) -> 
     let Memory { replica, readiness_meter, change_gate, last_requested_change, connections, observations, .. } =
         &mut *server.memory.borrow_mut();
     let requested_at = *observations.first_requested_at.entry(next_members.clone()).or_insert(world.now());
+
     mutant::before_gate_check(world.setup.mutant, change_gate, last_requested_change, next_members);
     match change_gate.check(next_members, replica.report(), readiness_meter, &connections.link_stats(), world.now()) {
         Err(ChangeRejection::NotLeader(leader)) => return Some(Reply::NotLeader { leader }),
@@ -85,13 +89,13 @@ fn check_change_gate(world: &World, server: &Server, next_members: &Members) -> 
     }
 
     // Verify the gate's decision: the node must have heard from a quorum of the new voters since the request.
-    let responsive_nodes = observations
-        .last_received_at
-        .iter()
-        .filter(|(_, received_at)| **received_at >= requested_at)
-        .map(|(node, _)| *node)
-        .chain([server.node.id])
-        .collect();
+    let mut responsive_nodes = NodeSet::only(server.node.id);
+    for (&peer, &received_at) in &observations.last_received_at {
+        if received_at >= requested_at {
+            responsive_nodes.insert(peer);
+        }
+    }
+
     let changes_quorums = next_members.quorums != replica.report().configuration.members.quorums;
     if changes_quorums && !next_members.quorums.is_phase2(responsive_nodes) {
         world.checker.fail_with_message(format!(
@@ -110,20 +114,20 @@ fn check_change_gate(world: &World, server: &Server, next_members: &Members) -> 
 fn check_reachability(world: &World, leader: &Server, next_members: &Members) -> Option<Objection> {
     let Memory { membership_tracker, roster, misaddressed_nodes, connections, .. } = &*leader.memory.borrow();
     let reachability_check = match membership_tracker.check_change(next_members, connections.peers(), roster) {
-        Ok(check) => check?,
+        Ok(Some(check)) => check,
+        Ok(None) => return None,
         Err(objection) => return Some(objection),
     };
     let calls = reachability_check.calls(world.random(), roster);
 
     let make_calls_from = |node| {
         let caller = world.try_reach(&leader.address, &roster.address(node)?).ok()?;
-        let Memory { roster, connections, .. } = &*caller.memory.borrow();
-        let connected_peers = connections.peers();
-        let outcomes = calls
-            .addresses::<String>(connected_peers)
-            .into_iter()
-            .map(|(node, address)| (node, test_call(world, &caller, &address)));
-        Some(calls.results(outcomes.collect(), connected_peers, connected_peers, roster))
+        let Memory { roster: caller_roster, connections: caller_connections, .. } = &*caller.memory.borrow();
+        let connected_peers = caller_connections.peers();
+
+        let callees = calls.addresses::<String>(connected_peers).into_iter();
+        let outcomes = callees.map(|(callee, address)| (callee, test_call(world, &caller, &address)));
+        Some(calls.results(outcomes.collect(), connected_peers, connected_peers, caller_roster))
     };
 
     let callers = reachability_check.callers(leader.node.id, connections.peers()).iter();

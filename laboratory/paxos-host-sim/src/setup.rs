@@ -28,7 +28,7 @@ pub struct Setup {
     /// Whether leaders have slow disks, so that a crash can destroy the records of commands that they have already
     /// delivered.
     pub has_slow_disks: bool,
-    /// Whether the operator sometimes starts nodes with the wrong options or an old `members.toml`. The sweep calls
+    /// Whether the operator sometimes starts nodes with the wrong options or an old `members.toml`. `paxos sweep` calls
     /// these mistakes *slips*.
     pub has_operator_mistakes: bool,
     /// Whether the operator sometimes recreates the cluster, or starts other clusters at its former addresses.

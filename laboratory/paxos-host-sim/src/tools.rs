@@ -21,7 +21,7 @@ use crate::{
     world::World,
 };
 
-/// The context in which the operator runs a command.
+/// The context in which the operator runs a command-line tool.
 pub(crate) struct Tool {
     pub(crate) world: Rc<World>,
     /// The cluster that the operator intends to address.
@@ -59,6 +59,7 @@ impl Tool {
         let mut operation = ChangeOperation::new(timeout, REQUEST_TIMEOUT);
         let mut move_planner = None;
         let mut step = Step::FetchMembers;
+
         loop {
             step = match step {
                 Step::FetchMembers => {
@@ -70,22 +71,15 @@ impl Tool {
                 Step::Plan(report) => {
                     let plan = match change {
                         Change::Members(goal) => plan_towards(goal, &report.configuration),
-                        Change::Move(addresses) => move_planner
-                            .get_or_insert_with(|| MovePlanner::new(addresses.clone()))
-                            .plan(&report.configuration),
+                        Change::Move(addresses) => {
+                            let planner = move_planner.get_or_insert_with(|| MovePlanner::new(addresses.clone()));
+                            planner.plan(&report.configuration)
+                        }
                     };
                     operation.on_plan(plan, world.now() - started_at)
                 }
-                Step::Propose { leader, next, .. } => {
-                    let outcome = match client.connect(leader).await {
-                        None => ProposalOutcome::NotDone,
-                        Some(server) => match client.send_once(&server, Ask::Change(next.into())).await {
-                            Some(Reply::Members(report)) => ProposalOutcome::Chosen(*report),
-                            Some(Reply::Objection(objection)) => ProposalOutcome::Rejected(objection),
-                            Some(Reply::Busy | Reply::NotLeader { .. }) => ProposalOutcome::NotDone,
-                            _ => ProposalOutcome::Unknown,
-                        },
-                    };
+                Step::Propose { leader, next: next_members, .. } => {
+                    let outcome = propose(&mut client, leader, Ask::Change(next_members.into())).await;
                     operation.on_proposal_outcome(outcome, world.now() - started_at)
                 }
                 Step::Wait { delay, .. } => {
@@ -116,15 +110,15 @@ impl Tool {
     /// Queries the nodes' readiness and summarises it. Returns `None` if no leader with a quorum responds.
     pub(crate) async fn overview(&self) -> Option<Overview> {
         let world = &self.world;
-        let (servers, newest_leader) =
-            query_nodes(&mut Client::for_tool(world, &self.addresses, self.cluster).await?).await;
+        let mut client = Client::for_tool(world, &self.addresses, self.cluster).await?;
+        let (servers, newest_leader) = query_nodes(&mut client).await;
 
         let readiness_of = |server: &Rc<Server>| {
             let Memory { readiness_meter, connections, .. } = &mut *server.memory.borrow_mut();
             (server.node.id, readiness_meter.readiness(world.now(), &connections.link_stats()))
         };
 
-        // Poll until the verdict on every follower is final.
+        // Poll until it is known for every follower whether it has caught up or can't vote.
         let started_at = world.now();
         while world.now() < started_at + REQUEST_TIMEOUT {
             let reports: overview::Reports =
@@ -134,55 +128,68 @@ impl Tool {
                 .flat_map(|readiness| readiness.followers.values())
                 .all(|verdict| is_settled(*verdict, world.now() - started_at));
             if is_final {
-                let leader = overview::working_leader(&reports, newest_leader)?;
-                let configuration = reports[&leader].members.clone()?;
-                let can_vote = configuration
-                    .nodes()
-                    .iter()
-                    .filter(|node| overview::obstacle(&reports, Some(leader), *node).is_none())
-                    .collect();
-                return Some(Overview {
-                    fault_tolerance: tolerated(&configuration, can_vote)?,
-                    configuration,
-                    leader,
-                    can_vote,
-                });
+                return summarise(&reports, newest_leader);
             }
+
             world.clock.sleep(ms(50)).await;
         }
         None
     }
 }
 
+/// Sends a membership change to `leader` once, and classifies the reply.
+async fn propose(client: &mut Client, leader: NodeId, request: Ask) -> ProposalOutcome {
+    let Some(server) = client.connect(leader).await else { return ProposalOutcome::NotDone };
+    match client.send_once(&server, request).await {
+        Some(Reply::Members(report)) => ProposalOutcome::Chosen(*report),
+        Some(Reply::Objection(objection)) => ProposalOutcome::Rejected(objection),
+        Some(Reply::Busy | Reply::NotLeader { .. }) => ProposalOutcome::NotDone,
+        _ => ProposalOutcome::Unknown,
+    }
+}
+
+/// Combines the nodes' readiness reports. Returns `None` if there is no leader with a quorum.
+fn summarise(reports: &overview::Reports, newest_leader: Option<NodeId>) -> Option<Overview> {
+    let leader = overview::working_leader(reports, newest_leader)?;
+    let configuration = reports[&leader].members.clone()?;
+
+    let has_no_obstacle = |node: &NodeId| overview::obstacle(reports, Some(leader), *node).is_none();
+    let can_vote = configuration.nodes().iter().filter(has_no_obstacle).collect();
+    let fault_tolerance = tolerated(&configuration, can_vote)?;
+    Some(Overview { configuration, leader, can_vote, fault_tolerance })
+}
+
 /// Requests every node's status. Returns the nodes that respond, and the newest leader among them.
 async fn query_nodes(client: &mut Client) -> (Vec<Rc<Server>>, Option<NodeId>) {
     let mut servers = Vec::new();
-    let mut claimants = Vec::new();
+    let mut claimed_leaders = Vec::new();
+
     for node in client.cluster_view.nodes() {
         let Some(server) = client.connect(node).await else { continue };
         if let Some(Reply::Status(status)) = client.send_once(&server, Ask::Status).await {
             if status.leads {
-                claimants.push((status.ballot, node));
+                claimed_leaders.push((status.ballot, node));
             }
             servers.push(server);
         }
     }
-    (servers, tool::newest_leader(claimants))
+
+    (servers, tool::newest_leader(claimed_leaders))
 }
 
 /// Formats the change as a command line.
 impl fmt::Display for Change {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Goal { joins, leaves, only_learns, .. } = match self {
+        let Goal { joins: joining, leaves: leaving, only_learns: is_learner, .. } = match self {
             Self::Move(addresses) => return write!(f, "members move {}", format_addresses(addresses)),
             Self::Members(goal) => goal,
         };
 
-        let new_address = format_addresses(&joins.iter().cloned().collect());
-        match leaves {
-            Some(NodeId(old_id)) if joins.is_some() => write!(f, "members replace {old_id} {new_address}"),
+        let new_address = format_addresses(&joining.iter().cloned().collect());
+        match leaving {
+            Some(NodeId(old_id)) if joining.is_some() => write!(f, "members replace {old_id} {new_address}"),
             Some(NodeId(old_id)) => write!(f, "members remove {old_id}"),
-            None => write!(f, "members add {new_address}{}", if *only_learns { " --learner" } else { "" }),
+            None => write!(f, "members add {new_address}{}", if *is_learner { " --learner" } else { "" }),
         }
     }
 }

@@ -15,7 +15,7 @@ use crate::{
     world::{CLIENT_MACHINE, World},
 };
 
-/// A client with a session for its writes.
+/// A client that keeps a session, with which the store deduplicates its writes.
 pub(crate) struct User {
     client: Client,
     session: Option<Session>,
@@ -58,6 +58,7 @@ impl User {
             None => self.open_session().await?,
         };
 
+        // The number of writes so far serves as a unique ID.
         let write_id = self.client.world.checker.count("writes begun") as u32;
         let operation = Operation::Append { key: KEY.into(), suffix: write_id.to_le_bytes().as_slice().into() };
         let command = Command::Do {
@@ -66,6 +67,7 @@ impl User {
             acknowledged: session.next_sequence,
             operation,
         };
+
         let response = self.client.request_from_leader(Ask::Execute(command), Some(session.era)).await?;
         let Reply::Done(Outcome::Wrote(_)) = response.reply else { return None };
 

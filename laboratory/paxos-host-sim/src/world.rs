@@ -51,7 +51,9 @@ pub(crate) const CLIENT_MACHINE: &str = "desk";
 impl World {
     pub(crate) fn new(setup: Setup) -> Self {
         let mut rng = ChaCha8Rng::seed_from_u64(setup.seed);
+        let max_delay_micros = [200, 2_000, 20_000][rng.random_range(0..3)];
         let clock = Rc::<Clock>::default();
+
         Self {
             setup,
             checker: Checker::new(Rc::clone(&clock)),
@@ -59,7 +61,7 @@ impl World {
             servers: RefCell::default(),
             cut_links: RefCell::default(),
             paused_machines: RefCell::default(),
-            max_delay: Duration::from_micros([200, 2_000, 20_000][rng.random_range(0..3)]),
+            max_delay: Duration::from_micros(max_delay_micros),
             rng: rng.into(),
         }
     }
@@ -117,12 +119,10 @@ impl World {
     ) -> Option<Reply> {
         let response_mailbox = self.clock.new_mailbox();
         if !self.is_cut(from, &server.address) {
-            self.clock.post(
-                &server.inbox,
-                self.now() + self.random_delay(),
-                Input::Request(request, Rc::clone(&response_mailbox)),
-            );
+            let arrival = self.now() + self.random_delay();
+            self.clock.post(&server.inbox, arrival, Input::Request(request, Rc::clone(&response_mailbox)));
         }
+
         self.clock.receive(&response_mailbox, self.now() + timeout).await?
     }
 

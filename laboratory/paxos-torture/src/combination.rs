@@ -47,6 +47,7 @@ impl Combination {
     pub fn new(seed: u64, protocol: Protocol, node_count: u8, overrides: &Features, loses_disks: bool) -> Self {
         let mut rng = seeded_rng(seed, FEATURES_STREAM);
         let [leases, thrifty, joined, snapshots, wants_random_quorums]: [bool; 5] = rng.random();
+
         let has_fixed_quorums = matches!(protocol, Protocol::Fast | Protocol::Epaxos);
         let varies_quorums = wants_random_quorums && !has_fixed_quorums && overrides.quorums.is_none();
         let rule =
@@ -85,16 +86,36 @@ impl fmt::Display for Combination {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { protocol, quorums, leases, thrifty, joined, snapshots, .. } = *self;
         write!(f, "{}, quorums {quorums}", protocol.name())?;
+
         let features = [(leases, "leases"), (thrifty, "thrifty"), (joined, "joined"), (snapshots, "snapshots")];
-        features.into_iter().filter(|(is_enabled, _)| *is_enabled).try_for_each(|(_, name)| write!(f, ", {name}"))
+        for (is_enabled, name) in features {
+            if is_enabled {
+                write!(f, ", {name}")?;
+            }
+        }
+        Ok(())
     }
 }
 
-/// Picks a random flexible, grid or weighted quorum rule for `node_count` nodes. Falls back to majority quorums if 100
-/// attempts produce no suitable rule.
+/// Picks a random quorum rule that fits `node_count` nodes and, if `loses_disks` is set, survives the loss of a disk.
+/// Falls back to majority quorums if no attempt produces such a rule.
 pub(crate) fn random_quorum_rule(rng: &mut ChaCha8Rng, node_count: u8, loses_disks: bool) -> Rule {
-    let candidates = (0..100).map(|_| match rng.random_range(0..3) {
+    let is_suitable = |quorums: Quorums| !loses_disks || survives_disk_loss(&quorums);
+
+    for _ in 0..MAX_RULE_ATTEMPTS {
+        let rule = random_candidate_rule(rng, node_count);
+        if rule.of(NodeSet::first(node_count)).is_ok_and(is_suitable) {
+            return rule;
+        }
+    }
+    Rule::Majority
+}
+
+/// Picks a flexible, grid or weighted rule, which may be invalid for `node_count` nodes.
+fn random_candidate_rule(rng: &mut ChaCha8Rng, node_count: u8) -> Rule {
+    match rng.random_range(0..3) {
         0 => {
+            // The two sizes add up to more than `node_count`, so the quorums of the two phases intersect.
             let phase2_size = rng.random_range(1..=node_count);
             Rule::Flexible(node_count + 1 - phase2_size, phase2_size)
         }
@@ -104,22 +125,13 @@ pub(crate) fn random_quorum_rule(rng: &mut ChaCha8Rng, node_count: u8, loses_dis
             let majority_weight = weights.iter().sum::<u8>() / 2 + 1;
             Rule::Weighted(majority_weight, majority_weight, Weights::of(weights).expect("a cluster has few nodes"))
         }
-    });
-
-    let is_suitable = |quorums: Quorums| !loses_disks || survives_disk_loss(&quorums);
-    candidates
-        .into_iter()
-        .find(|rule| rule.of(NodeSet::first(node_count)).is_ok_and(is_suitable))
-        .unwrap_or(Rule::Majority)
+    }
 }
 
 /// Whether every quorum has at least two nodes, so that each promise and each chosen value is on at least two disks.
 pub(crate) fn survives_disk_loss(quorums: &Quorums) -> bool {
-    quorums
-        .members()
-        .iter()
-        .map(NodeSet::only)
-        .all(|singleton| !quorums.is_phase1(singleton) && !quorums.is_phase2(singleton))
+    let mut singletons = quorums.members().iter().map(NodeSet::only);
+    singletons.all(|singleton| !quorums.is_phase1(singleton) && !quorums.is_phase2(singleton))
 }
 
 /// Creates a random number generator for one stream of `seed`. Different streams are independent of each other, and the
@@ -130,10 +142,9 @@ fn seeded_rng(seed: u64, stream: u64) -> ChaCha8Rng {
     rng
 }
 
-/// The random number stream that picks the protocol.
 const PROTOCOL_STREAM: u64 = 1;
-/// The random number stream that picks the features.
 const FEATURES_STREAM: u64 = 2;
+const MAX_RULE_ATTEMPTS: usize = 100;
 
 #[cfg(test)]
 mod tests {
@@ -165,6 +176,7 @@ mod tests {
             let original = Combination::new(seed, Protocol::Multi, 5, &Features::default(), true);
             let overrides = Features { leases: Some(!original.leases), ..Features::default() };
             let expected = Combination { leases: !original.leases, ..original };
+
             assert_eq!(Combination::new(seed, Protocol::Multi, 5, &overrides, true), expected);
         }
     }

@@ -31,13 +31,13 @@ impl OldCopy {
     /// nodes aren't connected to each other.
     pub fn find_victim(cluster: &LocalCluster) -> Option<NodeId> {
         let members = &cluster.members;
-        let inspected = inspect(&cluster.config(), Instant::now() + Duration::from_secs(1));
+        let statuses = inspect(&cluster.config(), Instant::now() + Duration::from_secs(1));
         let connected_peer_count = |node| {
-            let peers = inspected[node].iter().flat_map(|status| &status.peers);
+            let peers = statuses[node].iter().flat_map(|status| &status.peers);
             peers.filter(|peer| peer.connected && members.contains_key(&peer.node)).count()
         };
 
-        leader(&inspected).filter(|_| members.keys().all(|node| connected_peer_count(node) + 1 == members.len()))
+        leader(&statuses).filter(|_| members.keys().all(|node| connected_peer_count(node) + 1 == members.len()))
     }
 
     /// Copies the data directory of a running node. The node is paused during the copy.

@@ -135,11 +135,13 @@ where
         directory: &Path,
         new_replica: impl FnOnce(NodeId, Quorums) -> P,
     ) -> anyhow::Result<(Arc<Self>, JoinHandle<anyhow::Result<()>>)> {
-        let Init { node_id, node_ids: node_names } = init;
+        let Init { node_id: own_name, node_ids: node_names } = init;
         let own_index = node_names
             .iter()
-            .position(|name| *name == node_id)
+            .position(|name| *name == own_name)
             .context("invalid init message: node_id is not in node_ids")?;
+        let own_id = node_id_at(own_index);
+
         let node_count = u8::try_from(node_names.len())
             .ok()
             .filter(|count| *count <= 64)
@@ -148,13 +150,11 @@ where
             Quorums::majority(NodeSet::first(node_count)).context("invalid init message: node_ids is empty")?;
 
         let seed = RandomState::new().hash_one(own_index);
-        let data_dir = directory.join(&node_id);
-        let (mut store, recovered_records) = Store::<Record<_>>::open(
-            &data_dir,
-            identity(Protocol::Multi.words(), node_id_at(own_index), "maelstrom", &quorums),
-        )?;
-        info!(target: "paxos::maelstrom", node = node_id, memory = %data_dir.display(), records = recovered_records.len(), "ready");
-        let mut replica = new_replica(node_id_at(own_index), quorums);
+        let data_dir = directory.join(&own_name);
+        let log_identity = identity(Protocol::Multi.words(), own_id, "maelstrom", &quorums);
+        let (mut store, recovered_records) = Store::<Record<_>>::open(&data_dir, log_identity)?;
+        info!(target: "paxos::maelstrom", node = own_name, memory = %data_dir.display(), records = recovered_records.len(), "ready");
+        let mut replica = new_replica(own_id, quorums);
 
         let (postbox, inbox) = mailbox(MAX_INBOX_BYTES);
         let timeouts = Timeouts {
@@ -163,12 +163,14 @@ where
             ..Timeouts::default()
         };
         let clock = Clock::new(seed, Box::new(move |timer: Timer| timer.length(&timeouts)));
+
         // The replica includes each request's token in its reply, which identifies the waiting caller.
         let replies = Carried::new(|token, request| Request::client(token, request).into(), Output::answer);
-        let mut local = Local::new(inbox, clock, replies, MAX_BATCH_EVENTS);
+        let mut local_io = Local::new(inbox, clock, replies, MAX_BATCH_EVENTS);
         let mut outbox = StdoutOutbox { own_index, node_names: node_names.clone() };
+
         let replica_thread = spawn_blocking(move || {
-            drive(node_id_at(own_index), &mut replica, recovered_records, &mut store, &mut outbox, &mut local, &mut ())
+            drive(own_id, &mut replica, recovered_records, &mut store, &mut outbox, &mut local_io, &mut ())
                 .context("its disk failed")
         });
 
@@ -189,14 +191,7 @@ where
                 }
             },
             ("forward", Some(_)) => self.handle_forward(line),
-            ("forwarded", Some(_)) => {
-                let reply_sender = line.body["id"].as_u64().and_then(|id| lock(&self.pending_forwards).remove(&id));
-                if let (Some(reply_sender), Ok(reply)) =
-                    (reply_sender, serde_json::from_value(line.body["reply"].clone()))
-                {
-                    let _ = reply_sender.send(reply); // the request may have timed out
-                }
-            }
+            ("forwarded", Some(_)) => self.handle_forwarded(&line),
             ("read" | "write" | "cas", _) => self.handle_client_request(line),
             ("init", _) => respond(&line, json!({ "type": "init_ok" })), // a duplicate
             (kind, _) => {
@@ -220,6 +215,16 @@ where
         });
     }
 
+    /// Passes the leader's reply to the task that forwarded the request.
+    fn handle_forwarded(&self, line: &Line) {
+        let Some(forward_id) = line.body["id"].as_u64() else { return };
+        let Some(reply_sender) = lock(&self.pending_forwards).remove(&forward_id) else { return };
+
+        if let Ok(reply) = serde_json::from_value(line.body["reply"].clone()) {
+            let _ = reply_sender.send(reply); // the request may have timed out
+        }
+    }
+
     /// Parses a client's request, then executes it and responds in a background task.
     fn handle_client_request(self: &Arc<Self>, line: Line) {
         let request = match serde_json::from_value::<ClientRequest>(line.body.clone()) {
@@ -237,17 +242,16 @@ where
         let deadline = &mut (Instant::now() + REQUEST_TIMEOUT);
         let operation = match request {
             ClientRequest::Read { key } => {
-                return read_response(
-                    self.send_with_retries(&Ask::Read(Query::Get { key: encode_json(&key) }), deadline).await,
-                );
+                let read = Ask::Read(Query::Get { key: encode_json(&key) });
+                return read_response(self.send_with_retries(&read, deadline).await);
             }
             ClientRequest::Write { key, value } => {
                 Operation::Put { key: encode_json(&key), value: encode_json(&value) }
             }
-            ClientRequest::Cas { key, from, to } => Operation::CompareAndSwap {
+            ClientRequest::Cas { key, from: expected, to: new_value } => Operation::CompareAndSwap {
                 key: encode_json(&key),
-                expected: Some(encode_json(&from)),
-                value: encode_json(&to),
+                expected: Some(encode_json(&expected)),
+                value: encode_json(&new_value),
             },
         };
 
@@ -278,9 +282,8 @@ where
         has_message_id: bool,
         deadline: &mut Instant,
     ) -> Option<SessionId> {
-        let existing_session = lock(&self.sessions).get(client).copied().filter(|_| has_message_id);
-        if existing_session.is_some() {
-            return existing_session;
+        if has_message_id && let Some(&session) = lock(&self.sessions).get(client) {
+            return Some(session);
         }
 
         let open_request = Ask::Execute(Command::Open { nonce: RandomState::new().hash_one(client) });
@@ -319,16 +322,17 @@ where
 
     /// Forwards a request to `leader` and waits for its reply. Returns `None` on a timeout or if `leader` is unknown.
     async fn forward(&self, leader: NodeId, request: &Ask) -> Option<Reply> {
-        let leader_name = self.node_names.get(usize::from(leader.0).checked_sub(1)?)?;
+        let NodeId(leader_number) = leader;
+        let leader_index = usize::from(leader_number).checked_sub(1)?;
+        let leader_name = self.node_names.get(leader_index)?;
+
         let (reply_sender, reply_receiver) = oneshot::channel();
         let forward_id = RandomState::new().hash_one(leader);
         lock(&self.pending_forwards).insert(forward_id, reply_sender);
 
-        write_line(
-            &self.node_names[self.own_index],
-            leader_name,
-            &json!({ "type": "forward", "id": forward_id, "ask": request }),
-        );
+        let body = json!({ "type": "forward", "id": forward_id, "ask": request });
+        write_line(&self.node_names[self.own_index], leader_name, &body);
+
         let reply = timeout(ATTEMPT_TIMEOUT, reply_receiver).await;
         lock(&self.pending_forwards).remove(&forward_id);
         reply.ok()?.ok()
@@ -371,11 +375,9 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().expect("no thread panics while it holds the lock")
 }
 
-/// The interval between a leader's heartbeats.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(50);
 /// The timeout for one attempt to reach the leader.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(500);
-/// The delay before the next attempt.
 const RETRY_DELAY: Duration = Duration::from_millis(30);
 /// How long a node keeps trying to execute a client's request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);

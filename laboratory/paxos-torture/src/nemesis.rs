@@ -49,9 +49,7 @@ pub(super) struct Nemesis {
     failing_disks: BTreeSet<NodeId>,
     /// The nodes that haven't yet rejected their corrupted write-ahead log, and the offset of the corrupted byte.
     corrupted_offsets: BTreeMap<NodeId, usize>,
-    /// The node that lost its data directory and isn't voting again yet, and how many bytes of diagnostic output it had
-    /// logged at the time.
-    recovering: Option<(NodeId, usize)>,
+    recovery: Option<Recovery>,
     /// The number of disks replaced so far.
     replaced_disk_count: u64,
     /// The node that was started with an old copy of its data and hasn't exited yet.
@@ -65,6 +63,14 @@ pub(super) struct Nemesis {
     /// How many times the user has interrupted the run (Ctrl-C).
     pub(super) interrupt_count: u32,
     pub(super) observations: Observations,
+}
+
+/// A node that has lost its data directory and isn't voting again yet.
+#[derive(Clone, Copy)]
+struct Recovery {
+    node: NodeId,
+    /// How many bytes of diagnostic output the node had logged when it lost its data.
+    output_offset: usize,
 }
 
 /// What the nemesis did and observed during a run.
@@ -104,7 +110,7 @@ impl Nemesis {
             paused_until: BTreeMap::new(),
             failing_disks: BTreeSet::new(),
             corrupted_offsets: BTreeMap::new(),
-            recovering: None,
+            recovery: None,
             replaced_disk_count: 0,
             node_on_old_copy: None,
             absence: None,
@@ -126,7 +132,7 @@ impl Nemesis {
 
     /// Whether all nodes are running, ready and able to vote.
     pub(super) fn are_all_nodes_ready(&self) -> bool {
-        self.ready_nodes.len() == self.nodes().len() && self.recovering.is_none()
+        self.ready_nodes.len() == self.nodes().len() && self.recovery.is_none()
     }
 
     /// Starts a node. `disk_faults` is a value for its `--disk-faults` option, and overrides the run's default.
@@ -138,27 +144,25 @@ impl Nemesis {
         // An initial member always restarts with its original peer list, so it has to discover later members by itself.
         let joined_later = !self.initial_members.contains(&node);
         let peers = if joined_later { self.nodes() } else { self.initial_members.clone() };
-        let peer_list = peers
-            .iter()
-            .map(|peer| format!("{}={}", peer.0, self.network.proxy_address(*peer)))
-            .collect::<Vec<_>>()
-            .join(",");
+        let peer_entry = |&NodeId(id)| format!("{id}={}", self.network.proxy_address(NodeId(id)));
+        let peer_list = peers.iter().map(peer_entry).collect::<Vec<_>>().join(",");
+
         let listen_address = self.supervisor.cluster.members[&node].to_string();
         let checkpoint_threshold = if self.is_recording() { NEVER_CHECKPOINT_MIB } else { "1" };
         let mut options =
             ["--peers", &peer_list, "--listen", &listen_address, "--checkpoint-past", checkpoint_threshold]
                 .map(str::to_owned)
                 .to_vec();
-        options.extend(joined_later.then(|| "--join".into()));
+        if joined_later {
+            options.push("--join".into());
+        }
 
         if let Some(disk_faults) = disk_faults.or_else(|| self.disks_skip_syncs.then(|| "lie:1".into())) {
             self.failing_disks.insert(node);
             options.extend(["--disk-faults".into(), disk_faults]);
         } else if self.syncs_hang {
-            options.extend([
-                "--disk-faults".into(),
-                format!("slow:{SYNC_HANG_PROBABILITY},seed:{}", self.rng.random::<u32>()),
-            ]);
+            let seed: u32 = self.rng.random();
+            options.extend(["--disk-faults".into(), format!("slow:{SYNC_HANG_PROBABILITY},seed:{seed}")]);
         }
 
         self.supervisor.start_with(node, &options).map(drop)
@@ -168,14 +172,16 @@ impl Nemesis {
     pub(super) fn add_node(&mut self, node: NodeId, address: SocketAddr) -> anyhow::Result<SocketAddr> {
         self.supervisor.cluster.members.insert(node, address);
         self.network.add_proxy(node, &self.supervisor.cluster.members)?;
-        self.start_node(node, None).map(|()| self.network.proxy_address(node))
+        self.start_node(node, None)?;
+        Ok(self.network.proxy_address(node))
     }
 
     /// Permanently kills a node that has been removed from the cluster.
     pub(super) fn remove_node(&mut self, node: NodeId) {
         self.kill_without_restart(node);
         self.supervisor.cluster.members.remove(&node);
-        self.recovering.take_if(|(recovering, _)| *recovering == node);
+        self.recovery.take_if(|recovery| recovery.node == node);
+
         // The node never opens its log again, so it can't be expected to reject a corrupted one.
         if self.corrupted_offsets.remove(&node).is_some() {
             self.observations.corrupted_logs -= 1;
@@ -191,9 +197,8 @@ impl Nemesis {
 
     /// Whether `node` is joining or leaving in the current membership change.
     fn is_joining_or_leaving(&self, node: NodeId) -> bool {
-        self.goal
-            .iter()
-            .any(|goal| goal.leaves == Some(node) || goal.joins.iter().any(|(new_node, _)| *new_node == node))
+        let Some(goal) = &self.goal else { return false };
+        goal.leaves == Some(node) || goal.joins.iter().any(|(new_node, _)| *new_node == node)
     }
 
     /// Pauses a node until the given time. Returns whether that succeeded.
@@ -237,16 +242,7 @@ impl Nemesis {
             }
             Action::OldCopy => unreachable!("`Run` injects an old copy itself, in several steps"),
             Action::Node(planned_victim, node_fault) => {
-                // The plan only names initial members, so find a ready node that shares that member's faults.
-                let resolve = |member| {
-                    self.ready_nodes
-                        .iter()
-                        .copied()
-                        .find(|node| self.network.representative(*node) == member)
-                        .unwrap_or(member)
-                };
-                let victim = planned_victim.map(resolve).or(leader).or_else(|| self.ready_nodes.first().copied());
-                let Some(victim) = victim.filter(|victim| self.ready_nodes.contains(victim)) else { return Ok(None) };
+                let Some(victim) = self.resolve_victim(*planned_victim, leader) else { return Ok(None) };
                 if !self.inject_node_fault(victim, *node_fault, *duration, leader)? {
                     return Ok(None);
                 }
@@ -262,6 +258,17 @@ impl Nemesis {
 
         *self.observations.counts.entry(counter_name).or_default() += 1;
         Ok(Some(format!("{:<16} {description:<40} for {} ms", counter_label(counter_name), duration.as_millis())))
+    }
+
+    /// Returns the ready node that a planned fault should affect, if any. The plan only names initial members, so a
+    /// later node that shares that member's faults may stand in for it.
+    fn resolve_victim(&self, planned_victim: Option<NodeId>, leader: Option<NodeId>) -> Option<NodeId> {
+        let mut ready_nodes = self.ready_nodes.iter().copied();
+        let victim = match planned_victim {
+            Some(member) => ready_nodes.find(|node| self.network.representative(*node) == member).unwrap_or(member),
+            None => leader.or_else(|| ready_nodes.next())?,
+        };
+        self.ready_nodes.contains(&victim).then_some(victim)
     }
 
     /// Injects a fault into one node. Returns whether that was possible.
@@ -282,6 +289,7 @@ impl Nemesis {
             NodeFault::CorruptLog { position, bit_mask } => return self.corrupt_log(node, position, bit_mask, until),
             NodeFault::FailingDisk { failures_per_1000 } => {
                 self.kill(node, until);
+
                 // Split the failure rate evenly between the three kinds of disk error.
                 let probability = f64::from(failures_per_1000) / 3_000.0;
                 let seed: u32 = self.rng.random();
@@ -300,6 +308,7 @@ impl Nemesis {
         for (node, _) in due_for_restart {
             self.start_node(node, None)?;
         }
+
         for (node, _) in self.paused_until.extract_if(.., |_, until| *until <= now) {
             self.supervisor.resume(node);
         }
@@ -312,9 +321,8 @@ impl Nemesis {
             Some(Event::Ready { node, .. }) => {
                 self.ready_nodes.insert(node);
                 if let Some(offset) = self.corrupted_offsets.remove(&node) {
-                    self.observations
-                        .violations
-                        .push(format!("{node} started although byte {offset} of its log had been corrupted"));
+                    let violation = format!("{node} started although byte {offset} of its log had been corrupted");
+                    self.observations.violations.push(violation);
                 }
             }
             Some(Event::Ended { node, status }) => self.on_node_exit(node, status)?,
@@ -330,6 +338,7 @@ impl Nemesis {
 
         let last_message = self.supervisor.cluster.last_words(node);
         let exited_with_error = status.code() == Some(ERROR_EXIT_CODE);
+
         // A node that is leaving the cluster may shut down by itself, and isn't restarted.
         if status.success() && self.goal.as_ref().is_some_and(|goal| goal.leaves == Some(node)) {
             self.down_until.remove(&node);
@@ -340,8 +349,8 @@ impl Nemesis {
             return Ok(()); // another program is temporarily using the port
         }
 
-        if exited_with_error && self.failing_disks.contains(&node) && last_message.contains("injected by --disk-faults")
-        {
+        let reports_disk_fault = last_message.contains("injected by --disk-faults");
+        if exited_with_error && self.failing_disks.contains(&node) && reports_disk_fault {
             *self.observations.counts.entry("ended by its disk").or_default() += 1;
             return Ok(());
         }
@@ -387,7 +396,7 @@ impl Nemesis {
     pub(super) fn describe_faults(&self) -> String {
         let mut parts: Vec<String> = self.down_until.keys().map(|node| format!("{node} down")).collect();
         parts.extend(self.paused_until.keys().map(|node| format!("{node} paused")));
-        parts.extend(self.recovering.map(|(node, _)| format!("{node} recovering its data")));
+        parts.extend(self.recovery.map(|Recovery { node, .. }| format!("{node} recovering its data")));
         if self.network.active_fault_count() > 0 {
             parts.push(counted(self.network.active_fault_count(), "network fault"));
         }
@@ -415,16 +424,8 @@ impl Nemesis {
         let mut snapshot_count = 0;
         for node in self.nodes().into_iter().chain(self.removed_members.clone()) {
             let output = self.read_output(node);
-            let election_markers = [r#""message":"leads""#, "now leads the cluster"]; // released versions log the first
-            election_count +=
-                output.lines().filter(|line| election_markers.iter().any(|marker| line.contains(marker))).count();
-
-            // On startup, a node installs the snapshot from its own disk. For each incarnation of the node, count only
-            // the snapshots that it installed after it started following a leader.
-            let incarnations = output.split(r#""message":"ready""#);
-            for (_, output_as_follower) in incarnations.filter_map(|incarnation| incarnation.split_once("follows")) {
-                snapshot_count += output_as_follower.matches("has installed a snapshot").count();
-            }
+            election_count += count_elections(&output);
+            snapshot_count += count_received_snapshots(&output);
 
             let panics = output.lines().filter(|line| line.contains("panicked at"));
             self.observations.violations.extend(panics.map(|line| format!("{node}: {line}")));
@@ -432,10 +433,27 @@ impl Nemesis {
 
         self.observations.counts.insert("leaders", election_count as u64);
         self.observations.counts.insert("snapshots received", snapshot_count as u64);
+
         let (dropped_chunks, resets) = self.network.loss_counts();
         self.observations.counts.insert("losses behind TCP", dropped_chunks);
         self.observations.counts.insert("resets", resets);
     }
+}
+
+/// Counts the elections that a node has won, according to its diagnostic output.
+fn count_elections(output: &str) -> usize {
+    let election_markers = [r#""message":"leads""#, "now leads the cluster"]; // released versions log the first
+    output.lines().filter(|line| election_markers.iter().any(|marker| line.contains(marker))).count()
+}
+
+/// Counts the snapshots that a node has received. On startup, it also installs the snapshot from its own disk, so
+/// each incarnation counts only from the moment when it starts following a leader.
+fn count_received_snapshots(output: &str) -> usize {
+    let incarnations = output.split(r#""message":"ready""#);
+    incarnations
+        .filter_map(|incarnation| incarnation.split_once("follows"))
+        .map(|(_, output_as_follower)| output_as_follower.matches("has installed a snapshot").count())
+        .sum()
 }
 
 /// Returns a process's peak resident memory in bytes, or `None` if the system has no `/proc`.

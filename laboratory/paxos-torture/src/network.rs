@@ -103,6 +103,14 @@ struct FaultSampler {
     resets: u64,
 }
 
+/// Who has opened a connection to a proxy.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Caller {
+    /// A client or an operator.
+    Client,
+    Peer(NodeId),
+}
+
 /// Relays the connections from one caller to one node.
 #[derive(Clone)]
 struct Proxy {
@@ -161,28 +169,33 @@ impl Network {
 
         let target = members[&node];
         let to = self.representative(node);
-        let subscribe = |direction| self.link_faults[&direction].subscribe();
-        let new_proxy = |(forward, reverse)| Proxy {
+        let proxy_from = |from| Proxy {
             target,
-            forward_faults: subscribe(forward),
-            reverse_faults: subscribe(reverse),
+            forward_faults: self.link_faults[&(from, to)].subscribe(),
+            reverse_faults: self.link_faults[&(to, from)].subscribe(),
             sampler: Arc::clone(&self.sampler),
         };
-        // Prepare a proxy for every possible peer, and one for clients under the key `None`.
-        let peers = (0..NodeId::LIMIT).map(NodeId).map(|peer| (Some(peer), self.representative(peer)));
-        let proxies = peers.chain([(None, to)]).map(|(caller, from)| (caller, new_proxy(((from, to), (to, from)))));
+
+        // Prepare a proxy for every possible peer. Clients use the direction from the node to itself.
+        let mut proxies = BTreeMap::from([(Caller::Client, proxy_from(to))]);
+        for peer in (0..NodeId::LIMIT).map(NodeId) {
+            proxies.insert(Caller::Peer(peer), proxy_from(self.representative(peer)));
+        }
 
         let _runtime_guard = self.runtime.enter();
-        tokio::spawn(accept_connections(TcpListener::from_std(listener)?, Arc::new(proxies.collect())));
+        tokio::spawn(accept_connections(TcpListener::from_std(listener)?, Arc::new(proxies)));
         Ok(())
     }
 
     /// Returns the initial member whose faults `node` shares. An initial member represents itself. With three initial
     /// members, n1 also represents n4 and n7.
     pub fn representative(&self, node: NodeId) -> NodeId {
-        let round_robin_member =
-            self.initial_members[usize::from(node.0.saturating_sub(1)) % self.initial_members.len()];
-        if self.initial_members.contains(&node) { node } else { round_robin_member }
+        if self.initial_members.contains(&node) {
+            return node;
+        }
+
+        let NodeId(id) = node;
+        self.initial_members[usize::from(id.saturating_sub(1)) % self.initial_members.len()]
     }
 
     /// Returns the address of `node`'s proxy, which the other nodes connect to.
@@ -253,8 +266,8 @@ fn bind_unreserved_port(mut is_reserved: impl FnMut(SocketAddr) -> bool) -> io::
     }
 }
 
-/// Accepts connections to one node and hands each to the proxy for its caller. The key `None` stands for clients.
-async fn accept_connections(listener: TcpListener, proxies: Arc<BTreeMap<Option<NodeId>, Proxy>>) {
+/// Accepts connections to one node and hands each to the proxy for its caller.
+async fn accept_connections(listener: TcpListener, proxies: Arc<BTreeMap<Caller, Proxy>>) {
     loop {
         let Ok((stream, _)) = listener.accept().await else {
             sleep(Duration::from_millis(10)).await; // too many open files, so retry later
@@ -272,17 +285,17 @@ async fn accept_connections(listener: TcpListener, proxies: Arc<BTreeMap<Option<
     }
 }
 
-/// Identifies the sender of a `Hello` frame. Returns `Some(Some(node))` for a peer, `Some(None)` for a client or an
-/// operator, and `None` for an invalid frame. `link/hello.rs` in `paxos-node` describes the format.
-fn parse_caller(frame: &[u8]) -> Option<Option<NodeId>> {
+/// Identifies the sender of a `Hello` frame, or returns `None` if the frame is invalid. `link/hello.rs` in `paxos-node`
+/// describes the format.
+fn parse_caller(frame: &[u8]) -> Option<Caller> {
     // Skip the version (2 bytes), the length-prefixed cluster name, the key flag (1 byte) and the nonce (32 bytes).
     let (name_length, rest) = frame.get(FRAME_HEADER + 2..)?.split_first_chunk()?;
     let after_name = rest.get(usize::try_from(u64::from_le_bytes(*name_length)).ok()?..)?;
 
     // The role is a little-endian `u32`: 0 for a peer (followed by its ID), 1 for a client and 2 for an operator.
     match after_name.get(1 + 32..)? {
-        [0, 0, 0, 0, node, ..] => Some(Some(NodeId(*node))),
-        [1 | 2, 0, 0, 0, ..] => Some(None),
+        [0, 0, 0, 0, node, ..] => Some(Caller::Peer(NodeId(*node))),
+        [1 | 2, 0, 0, 0, ..] => Some(Caller::Client),
         _ => None,
     }
 }
@@ -313,14 +326,14 @@ impl Proxy {
     async fn relay_direction(
         &self,
         faults: watch::Receiver<LinkFaults>,
-        mut from: ReadHalf<'_>,
-        to: WriteHalf<'_>,
+        mut reader: ReadHalf<'_>,
+        writer: WriteHalf<'_>,
     ) -> io::Result<()> {
         let (sender, receiver) = mpsc::channel(MAX_CHUNKS_IN_FLIGHT);
         let read_chunks = async {
             let mut buffer = vec![0; MAX_CHUNK_BYTES];
             loop {
-                let length = from.read(&mut buffer).await?;
+                let length = reader.read(&mut buffer).await?;
                 if length == 0 {
                     return Ok(());
                 }
@@ -342,7 +355,7 @@ impl Proxy {
 
         tokio::select! {
             result = read_chunks => result,
-            result = deliver(receiver, faults.clone(), to) => result,
+            result = deliver(receiver, faults.clone(), writer) => result,
         }
     }
 }
@@ -361,6 +374,7 @@ impl FaultSampler {
             self.resets += 1;
             Some(self.rng.random_range(0..length))
         };
+
         (Instant::now() + faults.delay.mul_f64(self.rng.random()), surviving_length)
     }
 }
@@ -373,7 +387,7 @@ fn lock(sampler: &Mutex<FaultSampler>) -> MutexGuard<'_, FaultSampler> {
 async fn deliver(
     mut queue: mpsc::Receiver<Chunk>,
     mut faults: watch::Receiver<LinkFaults>,
-    mut to: WriteHalf<'_>,
+    mut writer: WriteHalf<'_>,
 ) -> io::Result<()> {
     while let Some(Chunk { arrival_time, bytes, ends_connection }) = queue.recv().await {
         sleep_until(arrival_time.into()).await;
@@ -386,7 +400,7 @@ async fn deliver(
             sleep(Duration::from_secs_f64(bytes.len() as f64 / rate as f64)).await;
         }
 
-        to.write_all(&bytes).await?;
+        writer.write_all(&bytes).await?;
         if ends_connection {
             break;
         }

@@ -4,6 +4,7 @@
 //! a new quorum rule.
 
 use std::{
+    net::SocketAddr,
     sync::{Arc, OnceLock},
     thread,
     time::{Duration, Instant},
@@ -60,7 +61,7 @@ impl Operator {
         leader: Option<NodeId>,
     ) -> anyhow::Result<Option<String>> {
         let absent_node = nemesis.absent_node();
-        // An absent node is meant to miss several goals, so don't wait between them.
+        // A node that is absent (kept down on purpose) is meant to miss several goals, so don't wait between them.
         let is_too_early = Instant::now() < self.next_goal_at && absent_node.is_none();
         if nemesis.goal.is_some() || is_too_early || self.next_node_id.0 >= NodeId::LIMIT {
             return Ok(None);
@@ -74,41 +75,45 @@ impl Operator {
 
         // Decide whether to add a node, remove one or replace one.
         let Combination { quorums, varies_quorums, loses_disks, .. } = self.combination;
-        let (joins, leaves) = match self.rng.random_range(0..3) {
+        let new_node = self.next_node_id;
+        let max_size = self.initial_size + 2;
+        let (joining_node, leaving_node) = match self.rng.random_range(0..3) {
             // A quorum rule set by the user only fits the current number of voters.
-            _ if !varies_quorums && quorums != Rule::Majority => (Some(self.next_node_id), Some(victim)),
+            _ if !varies_quorums && quorums != Rule::Majority => (Some(new_node), Some(victim)),
             // Grow while a node is absent. After two additions, old and new quorums may no longer intersect.
-            _ if absent_node.is_some() && nodes.len() < self.initial_size + 2 => (Some(self.next_node_id), None),
-            _ if nodes.len() >= self.initial_size + 2 => (None, Some(victim)),
-            0 if nodes.len() <= self.initial_size => (Some(self.next_node_id), None),
+            _ if absent_node.is_some() && nodes.len() < max_size => (Some(new_node), None),
+            _ if nodes.len() >= max_size => (None, Some(victim)),
+            0 if nodes.len() <= self.initial_size => (Some(new_node), None),
             1 if nodes.len() >= self.initial_size.max(4) => (None, Some(victim)),
-            _ => (Some(self.next_node_id), Some(victim)),
+            _ => (Some(new_node), Some(victim)),
         };
 
-        let voter_count = (nodes.len() + usize::from(joins.is_some()) - usize::from(leaves.is_some())) as u8;
+        let voter_count =
+            (nodes.len() + usize::from(joining_node.is_some()) - usize::from(leaving_node.is_some())) as u8;
         let rule = if varies_quorums { random_quorum_rule(&mut self.rng, voter_count, loses_disks) } else { quorums };
-        let mut goal =
-            Goal { leaves, rule: (varies_quorums || rule != Rule::Majority).then_some(rule), ..Goal::default() };
+        let sets_rule = varies_quorums || rule != Rule::Majority;
+        let mut goal = Goal { leaves: leaving_node, rule: sets_rule.then_some(rule), ..Goal::default() };
 
-        if let Some(node) = joins {
-            // A member's port appears free while that member is down, so ask for one more address than there are
-            // members.
-            let members = &nemesis.supervisor.cluster.members;
-            let mut candidates = free_addresses(nodes.into_iter().collect::<NodeSet>().with(node))?.into_values();
-            let address = candidates
-                .find(|candidate| members.values().all(|in_use| in_use != candidate))
-                .context("cannot find a free port for a new node")?;
-            goal.joins = Some((node, nemesis.add_node(node, address)?.to_string()));
+        if let Some(node) = joining_node {
+            let proxy_address = start_new_node(nemesis, node)?;
+            goal.joins = Some((node, proxy_address.to_string()));
             self.next_node_id.0 += 1;
         }
 
         nemesis.goal = Some(goal.clone());
+        let description = describe_goal(&goal);
+        self.pursue_in_background(goal, nemesis)?;
+        Ok(Some(description))
+    }
+
+    /// Starts a thread that keeps requesting `goal` until there is a final result or the operator has been dropped.
+    fn pursue_in_background(&mut self, goal: Goal, nemesis: &Nemesis) -> anyhow::Result<()> {
         self.goal_result = Arc::default();
         let client = Client::new(nemesis.supervisor.cluster.config())?;
         let goal_result = Arc::clone(&self.goal_result);
-        let description = describe_goal(&goal);
+
         thread::Builder::new().name("operator".into()).spawn(move || {
-            // Keep trying until there is a final result or the `Operator` has been dropped.
+            // The operator holds the only other reference to the result.
             while Arc::strong_count(&goal_result) > 1 && goal_result.get().is_none() {
                 match client.wait(|client| client.change_members(&goal, ATTEMPT_TIMEOUT, |_, _| {})) {
                     Ok(report) => drop(goal_result.set(Ok(report))),
@@ -117,8 +122,7 @@ impl Operator {
                 }
             }
         })?;
-
-        Ok(Some(description))
+        Ok(())
     }
 
     /// Finishes the current goal if the cluster has reached it, and returns a description of the new membership. A
@@ -146,6 +150,18 @@ impl Operator {
     }
 }
 
+/// Starts `node` on a free port, and returns the address of its proxy.
+fn start_new_node(nemesis: &mut Nemesis, node: NodeId) -> anyhow::Result<SocketAddr> {
+    // A member's port appears free while that member is down, so ask for one more address than there are members.
+    let members = &nemesis.supervisor.cluster.members;
+    let mut candidates = free_addresses(members.keys().copied().collect::<NodeSet>().with(node))?.into_values();
+    let address = candidates
+        .find(|candidate| members.values().all(|in_use| in_use != candidate))
+        .context("cannot find a free port for a new node")?;
+
+    nemesis.add_node(node, address)
+}
+
 /// Describes a goal for the list of events, for example "add n6 and remove n2".
 fn describe_goal(goal: &Goal) -> String {
     let additions = goal.joins.iter().map(|(node, _)| format!("add {node}"));
@@ -153,5 +169,4 @@ fn describe_goal(goal: &Goal) -> String {
     steps.chain(goal.rule.map(|rule| format!("use `{rule}` quorums"))).collect::<Vec<_>>().join(" and ")
 }
 
-/// The time limit for one attempt to reach a goal.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);

@@ -7,7 +7,7 @@
 //! The same seed always produces the same plan. The processes can still react differently, because they run in real
 //! time.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeSet, ops::RangeInclusive, time::Duration};
 
 use paxos_process::{NodeId, NodeSet};
 use paxos_quick::{checks::counted, flags::torture::Fault};
@@ -98,42 +98,45 @@ impl Plan {
         }
         let mut fault_kinds = if use_all { fault_kinds } else { generator.pick_subset(&fault_kinds) };
 
-        // `lie` and `members` last for the whole run, so they don't appear in the schedule.
+        // `lie` (disks that skip syncs) and `members` last for the whole run, so they don't appear in the schedule.
         let scheduled_kinds: Vec<Fault> = fault_kinds.iter().copied().filter(|fault| *fault != Fault::Lie).collect();
-        fault_kinds.extend(membership_changes.or(fault_kinds.contains(&Fault::Away).then_some(Fault::Members)));
-
-        let mut schedule = Vec::new();
-        let mut start_time = INITIAL_DELAY;
-        let mut next_copy_time = INITIAL_DELAY;
-        while start_time < duration && !scheduled_kinds.is_empty() {
-            let kind = generator.pick_one(&scheduled_kinds);
-            // An old copy needs a cluster without other faults, so keep it rare to leave most of the time to those.
-            if kind == Fault::Copy && scheduled_kinds.len() > 1 && start_time < next_copy_time {
-                continue;
-            }
-
-            // Targeted faults set up a rare situation, and must last long enough for the other nodes to move on.
-            let is_targeted = matches!(kind, Fault::Stall | Fault::Away | Fault::Copy);
-            let min_ms = if is_targeted { MIN_TARGETED_FAULT_MS } else { 100 };
-            let fault_duration = generator.pick_duration(min_ms..=2_500).min(duration - start_time);
-            if kind == Fault::Copy {
-                next_copy_time = start_time + MIN_OLD_COPY_INTERVAL;
-            }
-
-            let (counter_name, description, action) = generator.generate(kind);
-            schedule.push(PlannedFault { start_time, duration: fault_duration, counter_name, description, action });
-            // Let a targeted fault finish first, because the next fault would often keep the other nodes from making
-            // the progress that it needs.
-            start_time +=
-                generator.pick_duration(50..=1_200) + if is_targeted { fault_duration } else { Duration::ZERO };
+        if membership_changes.is_some() || fault_kinds.contains(&Fault::Away) {
+            fault_kinds.insert(Fault::Members);
         }
 
+        let schedule = generator.generate_schedule(&scheduled_kinds, duration);
         Self { seed, duration, fault_kinds, schedule }
     }
 
     /// Whether the plan includes faults that restart a node without its data, provided that the protocol allows it.
     pub fn loses_disks(&self) -> bool {
         self.fault_kinds.contains(&Fault::Disk) || self.fault_kinds.contains(&Fault::Wipe)
+    }
+}
+
+/// A fault that hasn't been given a start time and a duration yet. See [`PlannedFault`] for its fields.
+struct UntimedFault {
+    counter_name: &'static str,
+    description: String,
+    action: Action,
+}
+
+impl UntimedFault {
+    const fn new(counter_name: &'static str, action: Action) -> Self {
+        Self { counter_name, description: String::new(), action }
+    }
+
+    const fn on_node(counter_name: &'static str, victim: Option<NodeId>, fault: NodeFault) -> Self {
+        Self::new(counter_name, Action::Node(victim, fault))
+    }
+
+    const fn on_links(
+        counter_name: &'static str,
+        description: String,
+        directions: Vec<Direction>,
+        faults: LinkFaults,
+    ) -> Self {
+        Self { counter_name, description, action: Action::Network(directions, faults) }
     }
 }
 
@@ -144,6 +147,41 @@ struct FaultGenerator {
 }
 
 impl FaultGenerator {
+    /// Fills `run_duration` with faults of the given kinds, which may overlap.
+    fn generate_schedule(&mut self, kinds: &[Fault], run_duration: Duration) -> Vec<PlannedFault> {
+        let mut schedule = Vec::new();
+        let mut start_time = INITIAL_DELAY;
+        let mut next_copy_time = INITIAL_DELAY;
+
+        while start_time < run_duration && !kinds.is_empty() {
+            let kind = self.pick_one(kinds);
+
+            // An old copy needs a cluster without other faults, so keep it rare to leave most of the time to those.
+            if kind == Fault::Copy {
+                if kinds.len() > 1 && start_time < next_copy_time {
+                    continue;
+                }
+                next_copy_time = start_time + MIN_OLD_COPY_INTERVAL;
+            }
+
+            // Targeted faults set up a rare situation, and must last long enough for the other nodes to move on.
+            let is_targeted = matches!(kind, Fault::Stall | Fault::Away | Fault::Copy);
+            let min_ms = if is_targeted { MIN_TARGETED_FAULT_MS } else { MIN_FAULT_MS };
+            let duration = self.pick_duration(min_ms..=MAX_FAULT_MS).min(run_duration - start_time);
+
+            let UntimedFault { counter_name, description, action } = self.generate(kind);
+            schedule.push(PlannedFault { start_time, duration, counter_name, description, action });
+
+            // Let a targeted fault finish first, because the next fault would often keep the other nodes from making
+            // the progress that it needs.
+            if is_targeted {
+                start_time += duration;
+            }
+            start_time += self.pick_duration(FAULT_INTERVAL_MS);
+        }
+        schedule
+    }
+
     /// Picks each allowed kind with a probability of two thirds, but always at least one.
     fn pick_subset(&mut self, allowed: &BTreeSet<Fault>) -> BTreeSet<Fault> {
         let candidates: Vec<Fault> = allowed.iter().copied().collect();
@@ -158,7 +196,7 @@ impl FaultGenerator {
         candidates[self.rng.random_range(0..candidates.len())]
     }
 
-    fn pick_duration(&mut self, milliseconds: std::ops::RangeInclusive<u64>) -> Duration {
+    fn pick_duration(&mut self, milliseconds: RangeInclusive<u64>) -> Duration {
         Duration::from_millis(self.rng.random_range(milliseconds))
     }
 
@@ -167,16 +205,20 @@ impl FaultGenerator {
         if self.rng.random_ratio(1, 3) { None } else { Some(self.pick_one(&self.nodes.clone())) }
     }
 
-    /// Generates a fault of the given kind. Returns its counter name, its description and its action.
-    fn generate(&mut self, kind: Fault) -> (&'static str, String, Action) {
+    /// Generates a fault of the given kind. Some kinds have a rarer variant, which a guard selects at random.
+    fn generate(&mut self, kind: Fault) -> UntimedFault {
         let healthy = LinkFaults::default();
-        // The arms for network faults fall through to the end, and all others return early.
-        let (counter_name, (directions, description), faults) = match kind {
+        match kind {
             Fault::Delay if self.rng.random_ratio(1, 3) => {
                 let directions = self.pick_directions();
                 let rate = self.rng.random_range(20_000..=200_000);
                 let description = format!("{} kB/s on {}", rate / 1_000, describe_links(&directions));
-                ("narrow line", (directions, description), LinkFaults { rate: Some(rate), ..healthy })
+                UntimedFault::on_links(
+                    "narrow line",
+                    description,
+                    directions,
+                    LinkFaults { rate: Some(rate), ..healthy },
+                )
             }
             Fault::Delay => {
                 // Most delays are shorter than an election, but a few are much longer.
@@ -184,48 +226,55 @@ impl FaultGenerator {
                 let directions = self.pick_directions();
                 let delay = self.pick_duration(5..=max_delay_ms);
                 let description = format!("up to {} ms on {}", delay.as_millis(), describe_links(&directions));
-                ("delay", (directions, description), LinkFaults { delay, ..healthy })
+                UntimedFault::on_links("delay", description, directions, LinkFaults { delay, ..healthy })
             }
             Fault::Drop => {
                 let directions = self.pick_directions();
                 let loss = self.rng.random_range(0.001..=0.05);
                 let description = format!("{:.1}% on {}", loss * 100.0, describe_links(&directions));
-                ("loss and resets", (directions, description), LinkFaults { loss, ..healthy })
+                UntimedFault::on_links("loss and resets", description, directions, LinkFaults { loss, ..healthy })
             }
-            Fault::Cut => ("cut", self.pick_partition(), LinkFaults { cut: true, ..healthy }),
-            Fault::OneWay => ("one way", self.pick_one_way_cut(), LinkFaults { cut: true, ..healthy }),
-            Fault::Kill if self.rng.random_ratio(1, 6) => return ("kill all", String::new(), Action::KillAll),
-            Fault::Kill => return ("kill", String::new(), Action::Node(self.pick_victim(), NodeFault::Kill)),
-            Fault::Pause => return ("pause", String::new(), Action::Node(self.pick_victim(), NodeFault::Pause)),
+            Fault::Cut => {
+                let (directions, description) = self.pick_partition();
+                UntimedFault::on_links("cut", description, directions, LinkFaults { cut: true, ..healthy })
+            }
+            Fault::OneWay => {
+                let (directions, description) = self.pick_one_way_cut();
+                UntimedFault::on_links("one way", description, directions, LinkFaults { cut: true, ..healthy })
+            }
+
+            Fault::Kill if self.rng.random_ratio(1, 6) => UntimedFault::new("kill all", Action::KillAll),
+            Fault::Kill => UntimedFault::on_node("kill", self.pick_victim(), NodeFault::Kill),
+            Fault::Pause => UntimedFault::on_node("pause", self.pick_victim(), NodeFault::Pause),
+            Fault::Stall if self.rng.random_ratio(1, 4) => UntimedFault::new("pause all", Action::PauseAll),
+            Fault::Stall => UntimedFault::on_node("stall", None, NodeFault::Stall),
+            Fault::Away => {
+                let victim = self.pick_one(&self.nodes.clone());
+                UntimedFault::on_node("away", Some(victim), NodeFault::Absence)
+            }
+
             Fault::Disk if self.rng.random_ratio(1, 3) => {
                 let victim = self.pick_victim();
                 let position = self.rng.random_range(0.0..1.0);
                 let corruption = NodeFault::CorruptLog { position, bit_mask: self.rng.random_range(1..=255) };
-                return ("damage at rest", String::new(), Action::Node(victim, corruption));
+                UntimedFault::on_node("damage at rest", victim, corruption)
             }
             Fault::Disk => {
                 let victim = self.pick_victim();
                 let failures_per_1000 = self.rng.random_range(1..=50);
-                let description = format!("sync failure rate {failures_per_1000} in 1000");
-                return (
-                    "failing disk",
-                    description,
-                    Action::Node(victim, NodeFault::FailingDisk { failures_per_1000 }),
-                );
+                UntimedFault {
+                    counter_name: "failing disk",
+                    description: format!("sync failure rate {failures_per_1000} in 1000"),
+                    action: Action::Node(victim, NodeFault::FailingDisk { failures_per_1000 }),
+                }
             }
-            Fault::Stall if self.rng.random_ratio(1, 4) => return ("pause all", String::new(), Action::PauseAll),
-            Fault::Stall => return ("stall", String::new(), Action::Node(None, NodeFault::Stall)),
-            Fault::Away => {
-                let victim = Some(self.pick_one(&self.nodes.clone()));
-                return ("away", String::new(), Action::Node(victim, NodeFault::Absence));
-            }
-            Fault::Wipe => return ("wipe", String::new(), Action::Node(self.pick_victim(), NodeFault::Wipe)),
-            Fault::Copy => return ("old copy", String::new(), Action::OldCopy),
+            Fault::Wipe => UntimedFault::on_node("wipe", self.pick_victim(), NodeFault::Wipe),
+            Fault::Copy => UntimedFault::new("old copy", Action::OldCopy),
+
             Fault::Lie | Fault::Members => {
                 unreachable!("`lie` and `members` last for the whole run and are not planned")
             }
-        };
-        (counter_name, description, Action::Network(directions, faults))
+        }
     }
 
     /// Picks either all directions or a random subset of them.
@@ -245,26 +294,19 @@ impl FaultGenerator {
         match self.rng.random_range(0..3) {
             // A chain, in which each node reaches only its neighbours. It makes some protocols elect one leader after
             // another forever (Ng et al., Omni-Paxos, EuroSys 2023).
-            0 => (
-                directions_where(&shuffled, |a, b| position(a).abs_diff(position(b)) > 1),
-                format!("chain {}", join_node_names(&shuffled)),
-            ),
-            1 => (
-                directions_where(&shuffled, |a, b| a == shuffled[0] || b == shuffled[0]),
-                format!("{} is isolated", shuffled[0]),
-            ),
+            0 => {
+                let blocked = directions_where(&shuffled, |from, to| position(from).abs_diff(position(to)) > 1);
+                (blocked, format!("chain {}", join_node_names(&shuffled)))
+            }
+            1 => {
+                let isolated_node = shuffled[0];
+                let blocked = directions_where(&shuffled, |from, to| from == isolated_node || to == isolated_node);
+                (blocked, format!("{isolated_node} is isolated"))
+            }
             _ => {
-                let split_index = self.rng.random_range(1..shuffled.len());
-                let blocked =
-                    directions_where(&shuffled, |a, b| (position(a) < split_index) != (position(b) < split_index));
-                (
-                    blocked,
-                    format!(
-                        "{} | {}",
-                        join_node_names(&shuffled[..split_index]),
-                        join_node_names(&shuffled[split_index..])
-                    ),
-                )
+                let (side, other_side) = shuffled.split_at(self.rng.random_range(1..shuffled.len()));
+                let blocked = directions_where(&shuffled, |from, to| side.contains(&from) != side.contains(&to));
+                (blocked, format!("{} | {}", join_node_names(side), join_node_names(other_side)))
             }
         }
     }
@@ -296,6 +338,10 @@ const MIN_OLD_COPY_INTERVAL: Duration = Duration::from_secs(15);
 /// The minimum duration of a targeted fault. It is long enough for a lease to expire and for the other nodes to elect a
 /// leader that acknowledges a write.
 const MIN_TARGETED_FAULT_MS: u64 = 1_200;
+const MIN_FAULT_MS: u64 = 100;
+const MAX_FAULT_MS: u64 = 2_500;
+/// The range of times until the next fault starts.
+const FAULT_INTERVAL_MS: RangeInclusive<u64> = 50..=1_200;
 
 #[cfg(test)]
 mod tests {
@@ -358,8 +404,10 @@ mod tests {
         for seed in 0..50 {
             let schedule = plan(seed, Fault::value_variants(), false).schedule;
             assert!(schedule.is_sorted_by_key(|fault| fault.start_time));
-            assert!(schedule.iter().all(|fault| fault.start_time >= INITIAL_DELAY
-                && fault.start_time + fault.duration <= Duration::from_secs(60)));
+            for fault in schedule {
+                assert!(fault.start_time >= INITIAL_DELAY);
+                assert!(fault.start_time + fault.duration <= Duration::from_secs(60));
+            }
         }
     }
 }

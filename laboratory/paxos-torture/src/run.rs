@@ -4,7 +4,7 @@
 use std::{
     fs, io,
     path::PathBuf,
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, MutexGuard},
     thread,
     time::{Duration, Instant},
 };
@@ -36,6 +36,7 @@ mod old_copy;
 
 /// A test run on a cluster of real processes. Dropping it stops the processes.
 pub struct Run {
+    /// Runs the node processes and injects the faults.
     nemesis: Nemesis,
     /// Changes the membership, or is `None` if the plan has no membership changes.
     operator: Option<Operator>,
@@ -73,10 +74,8 @@ impl Run {
         let on_event = Box::new(on_event);
         let max_recording_bytes = u64::MAX;
         let start_time = Instant::now();
-        let operator = plan
-            .fault_kinds
-            .contains(&Fault::Members)
-            .then(|| Operator::new(plan.seed, nemesis.nodes().len(), combination));
+        let changes_members = plan.fault_kinds.contains(&Fault::Members);
+        let operator = changes_members.then(|| Operator::new(plan.seed, nemesis.nodes().len(), combination));
 
         Ok(Self {
             nemesis,
@@ -103,6 +102,7 @@ impl Run {
         }
         self.wait_until("the nodes to be ready", |run| run.nemesis.are_all_nodes_ready())?
             .context("timed out waiting for the nodes to start")?;
+
         let watcher = LeaderWatcher::start(self.client_config())?;
         let has_leader = self.nemesis.supervisor.cluster.protocol.has_leader();
         self.wait_until("a leader", |_| !has_leader || watcher.leader().is_some())?
@@ -113,6 +113,8 @@ impl Run {
         let load = self.start_load(0, Workload::generated(mix), OPERATION_TIMEOUT)?;
         let load_start = load.now();
         self.wait_until("the first operations", |_| load.finished_operations() >= WARM_UP_OPERATIONS)?;
+
+        // The witness is an extra client that looks for stale reads.
         let witness = Witness::start(self.client_config(), has_leader, self.combination.snapshots)?;
         self.inject_faults(&load, &watcher, &witness)?;
         let direct_reads = witness.finish();
@@ -122,6 +124,7 @@ impl Run {
         let kill_all = [Fault::Kill, Fault::Disk, Fault::Lie].iter().any(|fault| self.plan.fault_kinds.contains(fault));
         let heal_time = load.now();
         self.nemesis.heal(kill_all)?;
+
         if self.wait_until("the last membership change", |run| run.nemesis.goal.is_none())?.is_none() {
             self.nemesis.observations.violations.push("the last membership change did not finish in time".into());
         }
@@ -138,6 +141,7 @@ impl Run {
         if self.wait_until("the clients to finish", |_| load.is_finished())?.is_none() {
             load.cancel();
         }
+
         let previous_client_count = load.client_count();
         let load_results = load.join()?;
         self.collect_facts(load_results, direct_reads, previous_client_count, load_start..heal_time, recovery_time)
@@ -154,13 +158,10 @@ impl Run {
             && self.nemesis.interrupt_count == 0
             && !self.is_recording_full()
         {
-            while let Some(fault) = self
-                .plan
-                .schedule
-                .get(next_index)
-                .filter(|fault| fault.start_time <= injection_start.elapsed())
-                .cloned()
+            while let Some(fault) = self.plan.schedule.get(next_index)
+                && fault.start_time <= injection_start.elapsed()
             {
+                let fault = fault.clone();
                 next_index += 1;
                 if fault.action == Action::OldCopy {
                     self.inject_old_copy(load)?;
@@ -187,12 +188,10 @@ impl Run {
             }
 
             self.tick()?;
+
+            let operations = counted(load.finished_operations(), "operation");
             self.progress_bar.set_position(injection_start.elapsed().as_secs());
-            self.progress_bar.set_message(format!(
-                "{}; {}",
-                counted(load.finished_operations(), "operation"),
-                self.nemesis.describe_faults()
-            ));
+            self.progress_bar.set_message(format!("{operations}; {}", self.nemesis.describe_faults()));
         }
         Ok(())
     }
@@ -218,11 +217,8 @@ impl Run {
         fault_period: std::ops::Range<u64>,
         recovery_time: Option<Duration>,
     ) -> anyhow::Result<Facts> {
-        let final_load = self.start_load(
-            previous_client_count,
-            Workload::fixed(final_reads(&load_results.history)),
-            STEP_TIMEOUT / 2,
-        )?;
+        let workload = Workload::fixed(final_reads(&load_results.history));
+        let final_load = self.start_load(previous_client_count, workload, STEP_TIMEOUT / 2)?;
         if self.wait_until("the final reads", |_| final_load.is_finished())?.is_none() {
             final_load.cancel();
         }
@@ -334,7 +330,7 @@ impl Run {
 
 /// Returns the total size of `files` in bytes, ignoring any that can't be accessed.
 fn total_size(files: &[PathBuf]) -> u64 {
-    files.iter().filter_map(|file| fs::metadata(file).ok()).map(|file| file.len()).sum()
+    files.iter().filter_map(|metadata| fs::metadata(metadata).ok()).map(|metadata| metadata.len()).sum()
 }
 
 /// Tracks the current leader by polling the nodes until this value is dropped. It polls on a background thread, because
@@ -357,28 +353,33 @@ impl LeaderWatcher {
         let weak_state = Arc::downgrade(&watcher.state);
         thread::Builder::new().name("watcher".into()).spawn(move || {
             while let Some(state) = weak_state.upgrade() {
-                let config = state.lock().expect("no thread panics while it holds the lock").config.clone();
-                let current_leader = leader(&inspect(&config, Instant::now() + Duration::from_millis(300)));
-                state.lock().expect("no thread panics while it holds the lock").leader = current_leader;
-                thread::sleep(Duration::from_millis(50));
+                let config = lock(&state).config.clone();
+                let current_leader = leader(&inspect(&config, Instant::now() + LEADER_POLL_TIMEOUT));
+                lock(&state).leader = current_leader;
+                thread::sleep(LEADER_POLL_INTERVAL);
             }
         })?;
         Ok(watcher)
     }
 
     fn leader(&self) -> Option<NodeId> {
-        self.state.lock().expect("no thread panics while it holds the lock").leader
+        lock(&self.state).leader
     }
 
     /// Changes the set of nodes to poll.
     fn set_config(&self, config: Config) {
-        self.state.lock().expect("no thread panics while it holds the lock").config = config;
+        lock(&self.state).config = config;
     }
 }
 
+fn lock(state: &Mutex<WatcherState>) -> MutexGuard<'_, WatcherState> {
+    state.lock().expect("no thread panics while it holds the lock")
+}
+
+const LEADER_POLL_TIMEOUT: Duration = Duration::from_millis(300);
+const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long each tick waits for a process event.
 const TICK_INTERVAL: Duration = Duration::from_millis(10);
-/// How often to sample the nodes' memory use.
 const MEMORY_SAMPLE_INTERVAL: Duration = Duration::from_millis(250);
 /// How long to wait for each step before and after the faults.
 const STEP_TIMEOUT: Duration = Duration::from_secs(60);

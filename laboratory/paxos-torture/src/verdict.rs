@@ -65,7 +65,8 @@ impl Verdict {
             ),
         );
 
-        if let DirectReads { served: served @ 1.., stale } = &facts.direct_reads {
+        let DirectReads { served, stale } = &facts.direct_reads;
+        if *served > 0 {
             // Leave room in the printed list for the other reasons.
             checks.reasons.extend(stale.iter().take(MAX_PRINTED_REASONS / 4).cloned());
             let text =
@@ -77,6 +78,7 @@ impl Verdict {
             facts.unreadable_keys == 0,
             format!("every key could be read at the end ({} unreadable)", facts.unreadable_keys),
         );
+
         let problems = counted(violations.len(), "problem");
         checks.add(
             violations.is_empty(),
@@ -94,9 +96,10 @@ impl Verdict {
         );
 
         if facts.must_converge {
-            let state_text = facts
-                .common_state
-                .map_or_else(String::new, |(digest, slot)| format!(" (digest {digest:016x} at slot {slot})"));
+            let state_text = match facts.common_state {
+                Some((digest, slot)) => format!(" (digest {digest:016x} at slot {slot})"),
+                None => String::new(),
+            };
             checks.add(facts.common_state.is_some(), format!("all nodes have the same state{state_text}"));
         }
 
@@ -109,10 +112,13 @@ impl Verdict {
 
         if let Some(replay_result) = &facts.replay_result {
             let check_name = "the nodes' recorded runs can be replayed, and all invariants hold";
-            checks.reasons.extend(replay_result.as_ref().err().cloned());
-            let text = replay_result
-                .as_ref()
-                .map_or_else(|_| check_name.to_owned(), |summary| format!("{check_name} ({summary})"));
+            let text = match replay_result {
+                Ok(summary) => format!("{check_name} ({summary})"),
+                Err(error) => {
+                    checks.reasons.push(error.clone());
+                    check_name.to_owned()
+                }
+            };
             checks.add(replay_result.is_ok(), text);
         }
 
@@ -143,18 +149,12 @@ impl Verdict {
         lines.extend(self.checks.lines());
         lines.extend(self.checks.reasons.iter().take(MAX_PRINTED_REASONS).map(|reason| format!("       {reason}")));
 
-        let mut counts: Vec<String> = facts
-            .observations
-            .counts
-            .iter()
-            .map(|(counter_name, count)| format!("{} ({count})", counter_label(counter_name)))
-            .collect();
+        let format_count = |(counter_name, count): (&&str, &u64)| format!("{} ({count})", counter_label(counter_name));
+        let mut counts: Vec<String> = facts.observations.counts.iter().map(format_count).collect();
         counts.sort_unstable();
         lines.push(format!("  Faults and events: {}", counts.join(", ")));
 
         let LoadResults { acknowledged_writes, completed, unknown, failed, history, .. } = &facts.load_results;
-        let (total_gap, longest_gap) = measure_write_gaps(history, &facts.fault_period);
-        let fault_duration = Duration::from_nanos(facts.fault_period.end - facts.fault_period.start);
         let reads = completed - acknowledged_writes;
         lines.push(format!(
             "  {} acknowledged, {} served, {} with an unknown outcome, {failed} not executed",
@@ -162,6 +162,9 @@ impl Verdict {
             counted(reads, "read"),
             counted(unknown, "operation")
         ));
+
+        let (total_gap, longest_gap) = measure_write_gaps(history, &facts.fault_period);
+        let fault_duration = Duration::from_nanos(facts.fault_period.end - facts.fault_period.start);
         lines.push(format!(
             "  During {:.1} s of faults, no write was acknowledged for a total of {:.1} s (counting gaps of 0.5 s or \
              more; longest: {:.1} s)",
@@ -217,8 +220,9 @@ fn measure_write_gaps(history: &[Call], fault_period: &Range<u64>) -> (Duration,
     times.sort_unstable();
 
     let gaps = times.windows(2).map(|pair| pair[1] - pair[0]).filter(|gap| *gap >= MIN_NOTICEABLE_GAP_NANOS);
-    let (sum, longest) = gaps.fold((0, 0), |(sum, longest), gap| (sum + gap, gap.max(longest)));
-    (Duration::from_nanos(sum), Duration::from_nanos(longest))
+    let total_nanos = gaps.clone().sum();
+    let longest_nanos = gaps.max().unwrap_or(0);
+    (Duration::from_nanos(total_nanos), Duration::from_nanos(longest_nanos))
 }
 
 /// How soon the cluster must acknowledge a write once all nodes are running. An election and a retry take a second, or
@@ -236,14 +240,14 @@ mod tests {
 
     use super::*;
 
-    fn append(suffix: &str, invoke: u64, end: End) -> Call {
+    fn append(suffix: &str, invoked_at: u64, end: End) -> Call {
         let action = Action::Append { suffix: suffix.into(), before: Before::default() };
-        Call { client: 1, key: "k".into(), action, invoke, end }
+        Call { client: 1, key: "k".into(), action, invoke: invoked_at, end }
     }
 
-    fn get(result: &str, invoke: u64) -> Call {
+    fn get(result: &str, invoked_at: u64) -> Call {
         let action = Action::Get { result: Some(result.into()) };
-        Call { client: 2, key: "k".into(), action, invoke, end: End::Returned(invoke + 1) }
+        Call { client: 2, key: "k".into(), action, invoke: invoked_at, end: End::Returned(invoked_at + 1) }
     }
 
     /// Applies `change` to the facts of a run that passes, and asserts that exactly the checks whose descriptions
@@ -274,10 +278,9 @@ mod tests {
         let verdict = Verdict::new(&facts, 10 << 20);
 
         let meaning = if expected_failures.is_empty() { "all checks passed" } else { "at least one check failed" };
-        assert_eq!(
-            verdict.lines(&facts)[0],
-            format!("Verdict: {} ({meaning})", verdict.to_json(&facts)["verdict"].as_str().unwrap())
-        );
+        let json = verdict.to_json(&facts);
+        let json_verdict = json["verdict"].as_str().unwrap();
+        assert_eq!(verdict.lines(&facts)[0], format!("Verdict: {json_verdict} ({meaning})"));
         verdict.checks.assert_failures(expected_failures);
     }
 
@@ -314,10 +317,11 @@ mod tests {
     #[test]
     fn checks_without_data_are_skipped() {
         assert_failures_after(|facts| facts.observations.peak_memory.clear(), &[]);
-        assert_failures_after(
-            |facts| (facts.observations.corrupted_logs, facts.observations.rejected_logs) = (0, 0),
-            &[],
-        );
+        let corrupt_no_logs = |facts: &mut Facts| {
+            facts.observations.corrupted_logs = 0;
+            facts.observations.rejected_logs = 0;
+        };
+        assert_failures_after(corrupt_no_logs, &[]);
     }
 
     #[test]

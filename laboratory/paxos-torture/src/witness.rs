@@ -30,7 +30,7 @@ use tokio::{
 /// Runs the witness and the ballast client on a background thread, until this value is dropped.
 pub(super) struct Witness {
     /// Tells the witness which nodes to read from.
-    config: watch::Sender<Config>,
+    config_sender: watch::Sender<Config>,
     reads: Arc<Mutex<DirectReads>>,
     /// Dropping this sender stops the thread.
     _stop_on_drop: oneshot::Sender<()>,
@@ -67,12 +67,12 @@ impl Witness {
             });
         })?;
 
-        Ok(Self { config: config_sender, reads, _stop_on_drop: stop_sender })
+        Ok(Self { config_sender, reads, _stop_on_drop: stop_sender })
     }
 
     /// Changes the set of nodes that the witness reads from.
     pub(super) fn set_config(&self, config: Config) {
-        self.config.send_replace(config);
+        self.config_sender.send_replace(config);
     }
 
     /// Stops both clients and returns the results of the direct reads.
@@ -85,8 +85,8 @@ impl Witness {
 ///
 /// A value can only grow, even through a write whose outcome is unknown. A read is therefore stale if it returns a
 /// shorter value than the append reported.
-async fn probe_for_stale_reads(config: watch::Receiver<Config>, reads: Arc<Mutex<DirectReads>>) {
-    let client = Client::new(config.borrow().clone());
+async fn probe_for_stale_reads(config_receiver: watch::Receiver<Config>, reads: Arc<Mutex<DirectReads>>) {
+    let client = Client::new(config_receiver.borrow().clone());
     let mut connections: BTreeMap<NodeId, watch::Receiver<Option<NodeConnection>>> = BTreeMap::new();
 
     for round in 0_u64.. {
@@ -94,22 +94,20 @@ async fn probe_for_stale_reads(config: watch::Receiver<Config>, reads: Arc<Mutex
         let key = Bytes::from(format!("witness-{}", round / WRITES_PER_KEY));
         let Ok(written_len) = client.append(key.clone(), ".").await else { continue };
 
-        let config = config.borrow().clone();
+        let config = config_receiver.borrow().clone();
         connections.retain(|node, _| config.nodes.contains_key(node));
         for &node in config.nodes.keys() {
-            let connection = connections.entry(node).or_insert_with(|| keep_connected(config.clone(), node));
-            let Some(pending_reply) = connection
-                .borrow()
-                .as_ref()
-                .map(|connection| connection.ask(&Ask::Read(Query::Get { key: key.clone() })))
-            else {
-                continue;
+            let connection_receiver = connections.entry(node).or_insert_with(|| keep_connected(config.clone(), node));
+            let pending_reply = match &*connection_receiver.borrow() {
+                Some(connection) => connection.ask(&Ask::Read(Query::Get { key: key.clone() })),
+                None => continue,
             };
 
             let reads = Arc::clone(&reads);
             tokio::spawn(async move {
                 if let Ok(Ok(Reply::Found(Found::Value(value)))) = timeout(READ_TIMEOUT, pending_reply).await {
-                    lock(&reads).record_read(node, written_len, value.map_or(0, |value| value.len() as u64));
+                    let read_len = value.map_or(0, |value| value.len() as u64);
+                    lock(&reads).record_read(node, written_len, read_len);
                 }
             });
         }
@@ -125,9 +123,8 @@ fn keep_connected(config: Config, node: NodeId) -> watch::Receiver<Option<NodeCo
             if sender.borrow().as_ref().is_none_or(NodeConnection::is_over) {
                 let address = config.nodes[&node];
                 let deadline = Instant::now() + READ_TIMEOUT;
-                sender.send_replace(
-                    NodeConnection::connect(address, &config.cluster, config.key.as_ref(), deadline).await.ok(),
-                );
+                let connection = NodeConnection::connect(address, &config.cluster, config.key.as_ref(), deadline).await;
+                sender.send_replace(connection.ok());
             }
             sleep(RECONNECT_INTERVAL).await;
         }

@@ -28,8 +28,9 @@ impl Operator {
         if self.running_nodes().contains(new_node) {
             return None;
         }
+
         match self.rng.random_range(0..5) {
-            0 => {}
+            0 => {} // leave it stopped
             1 if self.world.setup.has_operator_mistakes => self.start_with_wrong_flags(new_node),
             _ => self.start(new_node),
         }
@@ -54,8 +55,8 @@ impl Operator {
     pub(super) fn pick_goal(&mut self) -> Option<Goal> {
         let members = self.configuration().members;
         let planned_size = self.surviving_nodes().difference(self.configuration().removed).len();
-        let can_grow = planned_size
-            < self.world.setup.initial_members.members().len() + usize::from(self.world.setup.spare_members);
+        let max_size = self.world.setup.initial_members.members().len() + usize::from(self.world.setup.spare_members);
+        let can_grow = planned_size < max_size;
 
         // A careless operator may remove a healthy node instead of a damaged one, or one of the last three voters.
         let is_careless = self.world.setup.has_operator_mistakes && self.rng.random_bool(0.3);
@@ -90,7 +91,9 @@ impl Operator {
         let id = NodeId::try_from(self.installations.len() as u8 + 1).ok()?;
         let decommissioned_nodes =
             self.configuration().may_stop().intersection(self.surviving_nodes()).difference(self.running_nodes());
-        let machine = match self.pick_node(decommissioned_nodes).filter(|_| self.rng.random_bool(0.5)) {
+
+        let reused_node = self.pick_node(decommissioned_nodes).filter(|_| self.rng.random_bool(0.5));
+        let machine = match reused_node {
             Some(removed_node) => {
                 self.installation_mut(removed_node).is_dead = true;
                 self.address(removed_node)
@@ -130,7 +133,9 @@ impl Operator {
             };
 
             checker.log(format_args!("  {change}: {description}"));
-            pending_changes.borrow_mut().retain(|other| !is_final || *other != change);
+            if is_final {
+                pending_changes.borrow_mut().retain(|pending| *pending != change);
+            }
         }));
     }
 
@@ -152,11 +157,12 @@ fn is_applied(change: &Change, configuration: &Configuration) -> bool {
         Change::Move(addresses) => addresses.iter().all(|(node, address)| {
             configuration.members.addresses.get(node) == Some(address) || configuration.removed.contains(*node)
         }),
-        Change::Members(Goal { joins, leaves, only_learns, .. }) => {
+        Change::Members(Goal { joins: joining, leaves: leaving, only_learns: is_learner, .. }) => {
             let nodes_in_role =
-                if *only_learns { configuration.members.nodes() } else { configuration.members.voters() };
-            joins.iter().all(|(new_node, _)| nodes_in_role.union(configuration.removed).contains(*new_node))
-                && leaves.is_none_or(|old_node| configuration.may_stop().contains(old_node))
+                if *is_learner { configuration.members.nodes() } else { configuration.members.voters() };
+            let has_joined = joining.iter().all(|(node, _)| nodes_in_role.union(configuration.removed).contains(*node));
+            let has_left = leaving.is_none_or(|node| configuration.may_stop().contains(node));
+            has_joined && has_left
         }
     }
 }

@@ -16,23 +16,16 @@ use crate::{
 };
 
 impl Operator {
-    /// Creates a cluster at the initial addresses, and starts two users. The operator leaves `--new-cluster` in the
-    /// service files.
+    /// Creates a cluster at the initial addresses, and starts two users (clients that read and write). The operator
+    /// leaves `--new-cluster` in the service files, which hold each node's usual options.
     pub(super) fn create_cluster(&mut self) {
-        let initial_members = self
-            .world
-            .setup
-            .initial_members
-            .rule()
-            .of(self.initial_addresses.keys().copied().collect())
-            .expect("the rule fits");
+        let founders = self.initial_addresses.keys().copied().collect();
+        let initial_members = self.world.setup.initial_members.rule().of(founders).expect("the rule fits");
         self.cluster = self.world.checker.add_cluster(initial_members);
+
         let flags = founder_flags(self.initial_addresses.clone(), initial_members.rule());
-        self.installations = initial_members
-            .members()
-            .iter()
-            .map(|id| (id, Installation::new(self.cluster, id, flags.clone())))
-            .collect();
+        let install = |id| (id, Installation::new(self.cluster, id, flags.clone()));
+        self.installations = initial_members.members().iter().map(install).collect();
 
         // A careless operator starts one of the nodes with the wrong options, or not at all.
         let is_careless =
@@ -59,14 +52,13 @@ impl Operator {
         self.cancel_commands();
         self.pending_changes.take();
 
-        let old_installations = mem::take(&mut self.installations).into_iter();
-        self.foreign_nodes.extend(
-            old_installations.map(|(id, installation)| (installation.flags.peers[&id].clone(), installation.node)),
-        );
-        for (_, node) in self
-            .foreign_nodes
-            .extract_if(.., |(machine, _)| self.initial_addresses.values().any(|address| address == machine))
-        {
+        for (id, installation) in mem::take(&mut self.installations) {
+            let machine = installation.flags.peers[&id].clone();
+            self.foreign_nodes.push((machine, installation.node));
+        }
+
+        let is_initial_machine = |machine: &String| self.initial_addresses.values().any(|address| address == machine);
+        for (_, node) in self.foreign_nodes.extract_if(.., |(machine, _)| is_initial_machine(machine)) {
             lifecycle::kill(&self.world, &node);
         }
 
@@ -83,15 +75,15 @@ impl Operator {
         self.world.checker.count("second clusters");
 
         let mut peers = self.addresses(NodeSet::only(id));
-        peers.extend(NodeSet::first(3).without(id).iter().take(2).map(|other_id| (other_id, self.new_machine())));
-        let cluster = self
-            .world
-            .checker
-            .add_cluster(Rule::Majority.of(peers.keys().copied().collect()).expect("there are nodes"));
+        for other_id in NodeSet::first(3).without(id).iter().take(2) {
+            peers.insert(other_id, self.new_machine());
+        }
+        let initial_members = Rule::Majority.of(peers.keys().copied().collect()).expect("there are nodes");
+        let cluster = self.world.checker.add_cluster(initial_members);
 
-        for (id, address) in peers.clone() {
+        for (founder, address) in peers.clone() {
             let Installation { node, flags, .. } =
-                Installation::new(cluster, id, founder_flags(peers.clone(), Rule::Majority));
+                Installation::new(cluster, founder, founder_flags(peers.clone(), Rule::Majority));
             self.log(format_args!("start {node} {flags}"));
             lifecycle::launch(&self.world, &node, flags);
             self.foreign_nodes.push((address, node));

@@ -35,17 +35,17 @@ impl Operator {
             }
             Kind::Isolated | Kind::Halves => {
                 // `node` is on one side, either alone or with a random selection of the others.
-                let side = candidates
-                    .iter()
-                    .filter(|other| *other == node || kind == Kind::Halves && self.rng.random_bool(0.4))
-                    .collect();
+                let is_on_side = |other: &NodeId| *other == node || (kind == Kind::Halves && self.rng.random_bool(0.4));
+                let side = candidates.iter().filter(is_on_side).collect();
+                let other_side = candidates.difference(side);
+
                 self.log(format_args!(
                     "partition the network between {} on one side and {} on the other",
                     format_nodes(side),
-                    format_nodes(candidates.difference(side))
+                    format_nodes(other_side)
                 ));
-                self.cut_links(side, candidates.difference(side));
-                self.cut_links(candidates.difference(side), side);
+                self.cut_links(side, other_side);
+                self.cut_links(other_side, side);
             }
             other => unreachable!("the host simulation doesn't inject this fault: {other}"),
         }
@@ -65,11 +65,10 @@ impl Operator {
 
     /// Whether the cluster would still have a quorum without the data of `node`.
     pub(super) fn can_afford_to_lose(&self, node: NodeId) -> bool {
-        let configuration = self.configuration();
-        let intact_nodes = self
-            .nodes_where(|installation| !installation.node.disk.borrow().history.peers_met.is_empty())
-            .difference(self.damaged_nodes());
-        tolerated(&configuration, intact_nodes.without(node)).is_some()
+        let established_nodes =
+            self.nodes_where(|installation| !installation.node.disk.borrow().history.peers_met.is_empty());
+        let intact_nodes = established_nodes.difference(self.damaged_nodes());
+        tolerated(&self.configuration(), intact_nodes.without(node)).is_some()
     }
 
     /// Starts a node with a random choice of `--new-cluster`, `--join` or neither, and often with other `--peers`,
@@ -85,6 +84,7 @@ impl Operator {
             2 => flags.peers.clone_from(&self.initial_addresses),
             // Leave out a peer.
             3 if flags.peers.len() > 2 => _ = flags.peers.pop_first(),
+            // Use quorums in which all nodes must promise, but one vote is enough.
             4 => flags.quorum_rule = format!("flexible {} 1", flags.peers.len()).parse().expect("a valid rule"),
             5 => flags.expects_data = flags.intent != Intent::NewCluster,
             _ => {}
@@ -98,9 +98,10 @@ impl Operator {
     /// Restarts a node with the `members.toml` that it had when this step last picked it. The first time, an initial
     /// member loses the file, while a node that joined later keeps it, since it has never been without one.
     pub(super) fn restore_old_members_file(&mut self) -> Option<()> {
-        let node = self.pick_node(self.nodes_where(|installation| {
+        let candidates = self.nodes_where(|installation| {
             !installation.is_dead && installation.node.disk.borrow().members_file.is_some()
-        }))?;
+        });
+        let node = self.pick_node(candidates)?;
         self.kill(node);
 
         let joined_later = !self.initial_addresses.contains_key(&node);
@@ -120,10 +121,10 @@ impl Operator {
 
     /// Copies a voter's data directory, lets the node run for a while, and then restarts it from the outdated copy.
     pub(super) async fn start_from_old_copy(&mut self) -> Option<()> {
-        let id = self
-            .pick_node(self.configuration().all_voters().difference(self.damaged_nodes()))
-            .filter(|id| self.can_afford_to_lose(*id))?;
+        let intact_voters = self.configuration().all_voters().difference(self.damaged_nodes());
+        let id = self.pick_node(intact_voters).filter(|id| self.can_afford_to_lose(*id))?;
         let node = Rc::clone(&self.installations[&id].node);
+        // A node's *past* summarises what it has stored.
         let copy_past = self.world.server_of(&node)?.memory.borrow().replica.past(id);
 
         self.kill(id);
@@ -135,7 +136,8 @@ impl Operator {
         self.start(id);
         self.world.clock.sleep(ms(1_500)).await;
         let latest_past = self.world.server_of(&node)?.memory.borrow().past_tracker.proved_past();
-        if copy_past.lacks(latest_past).is_none() || !self.can_afford_to_lose(id) {
+        let is_outdated = copy_past.lacks(latest_past).is_some();
+        if !is_outdated || !self.can_afford_to_lose(id) {
             return None;
         }
 
@@ -151,7 +153,8 @@ impl Operator {
     fn crash(&mut self, nodes: NodeSet) {
         for node in nodes {
             self.kill(node);
-            if self.installations[&node].node.disk.borrow_mut().log.lose_unsynced() {
+            let was_syncing = self.installations[&node].node.disk.borrow_mut().log.lose_unsynced();
+            if was_syncing {
                 self.world.checker.count(Aim::PowerCut.name());
             }
         }
@@ -204,7 +207,8 @@ impl Operator {
     /// Cuts the links from each node in `sources` to each node in `targets`, in that direction only.
     fn cut_links(&mut self, sources: NodeSet, targets: NodeSet) {
         for from in sources {
-            self.world.cut_links.borrow_mut().extend(targets.iter().map(|to| (self.address(from), self.address(to))));
+            let links = targets.iter().map(|to| (self.address(from), self.address(to)));
+            self.world.cut_links.borrow_mut().extend(links);
         }
         self.last_cut_at = self.world.now();
     }

@@ -30,44 +30,47 @@ impl Operator {
     /// Repairs the cluster, and checks that membership changes, the reported fault tolerance, writes and reads all
     /// work.
     async fn repair_and_verify(&mut self) -> Result<(), String> {
-        let mut changes = self.pending_changes.take();
+        let interrupted_changes = self.pending_changes.take();
         self.repair().await?;
 
         if self.world.setup.spare_members > 0 {
-            // Retry the interrupted changes, along with two new ones.
-            changes.extend([self.pick_goal(), self.pick_goal()].into_iter().flatten().map(Change::Members));
-            changes.retain(|change| match change {
-                Change::Members(goal) => {
-                    goal.joins.iter().all(|(new_node, _)| self.surviving_nodes().contains(*new_node))
-                }
-                Change::Move(_) => false, // the repair has already completed all moves
-            });
-
-            for node in self.surviving_nodes().intersection(self.configuration().unused()) {
-                self.follow_advice(node);
-            }
-            if let Some(change) = self.run_concurrently(changes).await.first() {
-                return Err(format!("`{change}` did not finish"));
-            }
-
-            // Overlapping changes can make each other impossible, so the last change runs alone and must succeed.
-            if let Some((new_node, machine)) = self.install_new_node() {
-                self.start(new_node);
-                self.run_concurrently(vec![Change::Members(Goal {
-                    joins: Some((new_node, machine)),
-                    ..Goal::default()
-                })])
-                .await;
-                if !self.configuration().all_voters().contains(new_node) {
-                    return Err("a new member could not be added".into());
-                }
-            }
+            self.verify_membership_changes(interrupted_changes).await?;
         }
-
         self.check_tolerance().await;
+
         let mut user = User::new(&self.world, self.tool().addresses);
         user.write().await.ok_or("the final write did not succeed")?;
         user.read().await.ok_or("the final read did not succeed")?;
+        Ok(())
+    }
+
+    /// Retries the interrupted `changes` along with two new ones, which must all finish, and then adds a voter.
+    async fn verify_membership_changes(&mut self, mut changes: Vec<Change>) -> Result<(), String> {
+        let new_goals = [self.pick_goal(), self.pick_goal()];
+        changes.extend(new_goals.into_iter().flatten().map(Change::Members));
+        changes.retain(|change| match change {
+            Change::Members(goal) => goal.joins.iter().all(|(new_node, _)| self.surviving_nodes().contains(*new_node)),
+            Change::Move(_) => false, // the repair has already completed all moves
+        });
+
+        let nodes_yet_to_join = self.surviving_nodes().intersection(self.configuration().unused());
+        for node in nodes_yet_to_join {
+            self.follow_advice(node);
+        }
+        if let Some(change) = self.run_concurrently(changes).await.first() {
+            return Err(format!("`{change}` did not finish"));
+        }
+
+        // Overlapping changes can make each other impossible, so the last change runs alone and must succeed.
+        if let Some((new_node, machine)) = self.install_new_node() {
+            self.start(new_node);
+            let goal = Goal { joins: Some((new_node, machine)), ..Goal::default() };
+            self.run_concurrently(vec![Change::Members(goal)]).await;
+
+            if !self.configuration().all_voters().contains(new_node) {
+                return Err("a new member could not be added".into());
+            }
+        }
         Ok(())
     }
 
@@ -86,6 +89,7 @@ impl Operator {
                 self.world.clock.sleep(ms(1_000)).await;
             }
 
+            // Give the nodes longer to recover in each round.
             self.world.clock.sleep(ms(2_000) * (1 + round)).await;
             if self.has_lost_majority() {
                 self.world.checker.end_beyond_limit(DocumentedLimit::MajorityLost);
@@ -117,14 +121,14 @@ impl Operator {
     /// Whether the intact nodes no longer form a quorum. Raft also needs a quorum of the voters in any change that
     /// isn't chosen yet.
     fn has_lost_majority(&self) -> bool {
-        let chosen = self.configuration();
+        let chosen_configuration = self.configuration();
         let servers = self.installations.values().filter_map(|installation| self.world.server_of(&installation.node));
         let configurations_in_use = servers.map(|server| server.memory.borrow().replica.configuration().clone());
 
         let intact_nodes = self.surviving_nodes().difference(self.damaged_nodes());
         configurations_in_use
-            .filter(|configuration| configuration.members.number > chosen.members.number)
-            .chain([chosen.clone()])
+            .filter(|configuration| configuration.members.number > chosen_configuration.members.number)
+            .chain([chosen_configuration.clone()])
             .any(|configuration| tolerated(&configuration, intact_nodes).is_none())
     }
 
@@ -142,24 +146,31 @@ impl Operator {
         if !self.nodes_where(has_missed_move).intersection(members).is_empty() {
             return self.surviving_nodes();
         }
-        self.nodes_where(|installation| {
+
+        let stopped_or_new_nodes = self.nodes_where(|installation| {
             installation.node.task.get().is_none() || installation.node.disk.borrow().history.peers_met.is_empty()
-        })
-        .union(self.damaged_nodes())
+        });
+        stopped_or_new_nodes.union(self.damaged_nodes())
     }
 
     /// Returns the changes that remove the dead members and publish the addresses of those that have moved.
     fn needed_changes(&self) -> Vec<Change> {
         let members = self.configuration().members;
-        let dead_members =
-            members.nodes().difference(self.surviving_nodes()).iter().filter(|_| self.world.setup.spare_members > 0);
+        let mut changes = Vec::new();
 
+        if self.world.setup.spare_members > 0 {
+            for dead_member in members.nodes().difference(self.surviving_nodes()) {
+                changes.push(Change::Members(Goal { leaves: Some(dead_member), ..Goal::default() }));
+            }
+        }
+
+        let published_address = |node: &NodeId| members.addresses.get(node).or(self.initial_addresses.get(node));
         let mut new_addresses = self.addresses(members.nodes().intersection(self.surviving_nodes()));
-        new_addresses
-            .retain(|node, address| members.addresses.get(node).or(self.initial_addresses.get(node)) != Some(address));
-
-        let removals = dead_members.map(|node| Change::Members(Goal { leaves: Some(node), ..Goal::default() }));
-        removals.chain((!new_addresses.is_empty()).then_some(Change::Move(new_addresses))).collect()
+        new_addresses.retain(|node, address| published_address(node) != Some(address));
+        if !new_addresses.is_empty() {
+            changes.push(Change::Move(new_addresses));
+        }
+        changes
     }
 
     /// Does what the documentation or the node's error message advises for a node that can't vote. Following the advice
@@ -173,6 +184,7 @@ impl Operator {
         let node = &self.installations[&id].node;
         let exit_reason = node.exit_reason.take();
         let history = node.disk.borrow().history;
+
         let damaged_members =
             self.damaged_nodes().intersection(self.surviving_nodes()).intersection(configuration.nodes());
         let may_lose_data = damaged_members.contains(id) || history.peers_met.is_empty();
@@ -203,9 +215,14 @@ impl Operator {
             node.disk.borrow_mut().id_files.data_ids = None;
         }
 
-        // Restart the node with up-to-date options.
-        let peers = self.addresses(configuration.nodes().with(id));
+        self.restart_with_current_peers(id, configuration.nodes());
+    }
+
+    /// Restarts a node with `members` as its peers, and without `--new-cluster` if it has lost data.
+    fn restart_with_current_peers(&mut self, id: NodeId, members: NodeSet) {
+        let peers = self.addresses(members.with(id));
         let is_damaged = self.damaged_nodes().contains(id);
+
         let flags = &mut self.installation_mut(id).flags;
         flags.peers = peers;
         if is_damaged && flags.intent == Intent::NewCluster {

@@ -15,12 +15,11 @@ impl Operator {
         if self.has_running_commands() {
             return None;
         }
+
         // A follower takes a few seconds to notice that its link to another follower has gone silent.
         if !self.world.cut_links.borrow().is_empty() {
-            self.world
-                .clock
-                .sleep((self.last_cut_at + SILENCE_TIMEOUT + ms(100)).saturating_sub(self.world.now()))
-                .await;
+            let noticed_at = self.last_cut_at + SILENCE_TIMEOUT + ms(100);
+            self.world.clock.sleep(noticed_at.saturating_sub(self.world.now())).await;
         }
 
         let Overview { configuration, leader, can_vote, fault_tolerance } = self.tool().overview().await?;
@@ -30,17 +29,18 @@ impl Operator {
             format_nodes(can_vote)
         ));
 
-        let mut killed = NodeSet::EMPTY;
-        while killed.len() < fault_tolerance {
+        // Kill as many voters as may fail, with a bias towards the leader.
+        let mut killed_voters = NodeSet::EMPTY;
+        while killed_voters.len() < fault_tolerance {
             let voter = if self.rng.random_bool(0.5) {
                 leader
             } else {
                 self.pick_node(can_vote.intersection(configuration.all_voters()))?
             };
-            killed.insert(voter);
+            killed_voters.insert(voter);
             self.kill(voter);
         }
-        self.world.checker.count(if killed.is_empty() { "tolerances of 0 tried" } else { "tolerances tried" });
+        self.world.checker.count(if killed_voters.is_empty() { "tolerances of 0 tried" } else { "tolerances tried" });
 
         // The write gets two attempts.
         let mut user = User::new(&self.world, self.tool().addresses);
@@ -49,11 +49,11 @@ impl Operator {
         if writes_failed && is_same_membership {
             self.world.checker.fail_with_message(format!(
                 "the reported fault tolerance was {fault_tolerance}, but writes failed with {} killed",
-                format_nodes(killed)
+                format_nodes(killed_voters)
             ));
         }
 
-        for node in killed {
+        for node in killed_voters {
             self.start(node);
         }
         Some(())

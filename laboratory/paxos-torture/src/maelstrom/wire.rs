@@ -1,5 +1,6 @@
-//! The wire format of Maelstrom's `lin-kv` (linearizable key-value store) workload: its messages and error codes.
-//! `maelstrom.rs` describes three more message types that the nodes use among themselves.
+//! The wire format of the `lin-kv` (linearizable key-value store) workload of the Maelstrom test tool: its messages,
+//! its error codes and the functions that write them to stdout. `maelstrom.rs` describes three more message types that
+//! the nodes use among themselves.
 //!
 //! Keys and values can be any JSON value. They are stored as JSON text with each object's fields sorted by name, so
 //! that equal values have equal bytes.
@@ -86,7 +87,8 @@ impl Outbox<Message<Batch>> for StdoutOutbox {
 /// Responds to `line` with `body`, if it expects a response. A line that is itself a response never does. Otherwise,
 /// two nodes that don't know each other's message types could exchange errors forever.
 pub(super) fn respond(line: &Line, mut body: Value) {
-    if !line.body["msg_id"].is_null() && line.body["in_reply_to"].is_null() {
+    let expects_response = !line.body["msg_id"].is_null() && line.body["in_reply_to"].is_null();
+    if expects_response {
         body["in_reply_to"] = line.body["msg_id"].clone();
         write_line(&line.dest, &line.src, &body);
     }

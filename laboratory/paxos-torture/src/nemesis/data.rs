@@ -7,7 +7,7 @@ use anyhow::Context;
 use paxos_process::NodeId;
 use paxos_server::cluster::Cause;
 
-use super::{ERROR_EXIT_CODE, Nemesis};
+use super::{ERROR_EXIT_CODE, Nemesis, Recovery};
 use crate::combination::survives_disk_loss;
 
 impl Nemesis {
@@ -38,7 +38,8 @@ impl Nemesis {
         }
 
         self.kill(node, restart_at);
-        self.replace_disk(node).map(|()| true)
+        self.replace_disk(node)?;
+        Ok(true)
     }
 
     /// Starts a node whose data directory has been replaced with an old copy.
@@ -57,9 +58,11 @@ impl Nemesis {
         last_message: &str,
     ) -> anyhow::Result<bool> {
         let exited_with_error = status.code() == Some(ERROR_EXIT_CODE);
+
         if self.node_on_old_copy.take_if(|copied_node| *copied_node == node).is_some() {
             self.down_until.remove(&node);
-            if !(exited_with_error && self.supervisor.cluster.cause(node) == Cause::OldCopy) {
+            let reports_old_copy = exited_with_error && self.supervisor.cluster.cause(node) == Cause::OldCopy;
+            if !reports_old_copy {
                 self.observations.violations.push(format!(
                     "{node} exited without reporting that its data is an old copy ({status}): {last_message}"
                 ));
@@ -68,9 +71,8 @@ impl Nemesis {
         }
 
         let Some(offset) = self.corrupted_offsets.remove(&node) else { return Ok(false) };
-        if exited_with_error
-            && reports_corruption(last_message, &self.supervisor.cluster.data(node).join("wal"), offset)
-        {
+        let log_path = self.supervisor.cluster.data(node).join("wal");
+        if exited_with_error && reports_corruption(last_message, &log_path, offset) {
             self.observations.rejected_logs += 1;
         } else {
             let violation = format!(
@@ -78,16 +80,18 @@ impl Nemesis {
             );
             self.observations.violations.push(violation);
         }
-        self.replace_disk(node).map(|()| true)
+
+        self.replace_disk(node)?;
+        Ok(true)
     }
 
     /// Ends the current recovery once the node that lost its data logs that it is voting again.
     pub(super) fn check_recovery(&mut self) {
-        let Some((node, output_offset)) = self.recovering else { return };
+        let Some(Recovery { node, output_offset }) = self.recovery else { return };
         let is_voting = self.ready_nodes.contains(&node)
             && self.read_output(node).get(output_offset..).is_some_and(|output| output.contains("it votes again"));
         if is_voting {
-            self.recovering = None;
+            self.recovery = None;
             *self.observations.counts.entry("disk replaced, votes again").or_default() += 1;
         }
     }
@@ -108,7 +112,7 @@ impl Nemesis {
         can_recover
             && !is_joining
             && !self.is_recording()
-            && self.recovering.is_none()
+            && self.recovery.is_none()
             && self.corrupted_offsets.is_empty()
     }
 
@@ -119,7 +123,8 @@ impl Nemesis {
         let data_dir = self.supervisor.cluster.data(node);
         let lost_dir = data_dir.with_extension(format!("lost-{}", self.replaced_disk_count));
         fs::rename(&data_dir, &lost_dir).with_context(|| format!("cannot rename {}", data_dir.display()))?;
-        self.recovering = Some((node, self.read_output(node).len()));
+
+        self.recovery = Some(Recovery { node, output_offset: self.read_output(node).len() });
         Ok(())
     }
 }
@@ -170,6 +175,8 @@ mod tests {
         assert_eq!(corrupt_byte(directory.path(), 0.5, 0x81).unwrap(), 25);
 
         let bytes = fs::read(directory.path().join("wal")).unwrap();
-        assert!(bytes.len() == 100 && bytes[25] == 0x81 && bytes.iter().filter(|byte| **byte != 0).count() == 1);
+        assert_eq!(bytes.len(), 100);
+        assert_eq!(bytes[25], 0x81);
+        assert_eq!(bytes.iter().filter(|byte| **byte != 0).count(), 1);
     }
 }

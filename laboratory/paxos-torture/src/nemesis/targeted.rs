@@ -11,7 +11,7 @@ use crate::network::LinkFaults;
 /// The state of the `away` fault, which keeps a node down while the membership changes.
 pub(super) struct Absence {
     node: NodeId,
-    /// How many more of the operator's goals the node has to miss.
+    /// How many more of the operator's goals (requests to add, replace or remove a node) the node has to miss.
     remaining_goals: u32,
     /// How long the node is cut off from the leader when it returns.
     partition_duration: Duration,
@@ -59,9 +59,11 @@ impl Nemesis {
     /// it keeps its outdated view of the membership. It then returns a description of that partition.
     pub(crate) fn end_absence_if_due(&mut self, leader: Option<NodeId>) -> Option<String> {
         let is_due = |absence: &mut Absence| {
-            (absence.remaining_goals == 0 && leader.is_some()) || !self.down_until.contains_key(&absence.node)
+            let has_timed_out = !self.down_until.contains_key(&absence.node);
+            (absence.remaining_goals == 0 && leader.is_some()) || has_timed_out
         };
         let Absence { node, remaining_goals, partition_duration } = self.absence.take_if(is_due)?;
+
         let now = Instant::now();
         self.down_until.entry(node).and_modify(|restart_at| *restart_at = now);
 
@@ -72,15 +74,16 @@ impl Nemesis {
     }
 
     /// Cuts the links between `node` and `others` in both directions. This also affects any nodes that have the same
-    /// representatives (see `network.rs`).
+    /// *representatives*, which are the initial members whose network faults they share.
     fn cut_links(&mut self, node: NodeId, others: &[NodeId], until: Instant) {
-        let representative = |node| self.network.representative(node);
-        let others = others.iter().filter(|other| **other != node);
-        let directions = others
-            .flat_map(|other| {
-                [(representative(node), representative(*other)), (representative(*other), representative(node))]
-            })
-            .collect();
+        let own_representative = self.network.representative(node);
+        let mut directions = Vec::new();
+        for &other in others.iter().filter(|other| **other != node) {
+            let other_representative = self.network.representative(other);
+            directions.push((own_representative, other_representative));
+            directions.push((other_representative, own_representative));
+        }
+
         self.network.inject(until, directions, LinkFaults { cut: true, ..LinkFaults::default() });
     }
 }
