@@ -24,11 +24,13 @@ pub(crate) struct DiskBoard {
 }
 
 impl DiskBoard {
-    /// Creates a node with an empty disk, using the mutant that the script's header names, if any.
+    /// Creates a node with an empty disk. If the script's header names a mutant (a deliberate bug), the node has that
+    /// bug.
     pub(crate) fn new(header_text: &str) -> Result<Self, String> {
         let (header_lines, _) = split_disk_script(header_text).unwrap_or_default();
-        let mutant = header_lines.iter().find_map(|line| line.strip_prefix("mutant "));
-        let mutant = mutant.map(|name| name.trim().parse::<Mutant>()).transpose()?;
+
+        let mutant_name = header_lines.iter().find_map(|line| line.strip_prefix("mutant "));
+        let mutant = mutant_name.map(|name| name.trim().parse::<Mutant>()).transpose()?;
         if let Some(mutant) = mutant.filter(|mutant| mutant.protocol() != "store") {
             return Err(format!("{mutant} is a mutant of protocol {}, not store", mutant.protocol()));
         }
@@ -48,20 +50,23 @@ impl DiskBoard {
         // There is no acceptor while the node is down.
         let acceptor = self.disk.node().map(|node| node.acceptor());
         let vote = acceptor.and_then(|acceptor| acceptor.accepted());
+
         let records: Vec<_> = self.disk.records().into_iter().map(|(text, synced)| Record { text, synced }).collect();
         let accepted = vote.map(|vote| format!("{} in {}{}", vote.value, vote.ballot, unsynced_suffix(&records)));
         let promised = acceptor.and_then(|acceptor| acceptor.promised()).map(|ballot| ballot.to_string());
 
         // A node that is down offers only `restart`, and a running node offers all the other commands.
-        let commands = COMMANDS.iter().filter(|command| (**command == "restart") == acceptor.is_none());
+        let is_down = acceptor.is_none();
+        let commands = COMMANDS.iter().filter(|command| (**command == "restart") == is_down);
         let to_action = |command: &&str| {
             let is_possible = command.parse().is_ok_and(|event: DiskEvent| self.disk.is_possible(event));
-            Action { command: (*command).to_owned(), why_not: (!is_possible).then(|| IMPOSSIBLE_STEP_ERROR.to_owned()) }
+            let why_not = if is_possible { None } else { Some(IMPOSSIBLE_STEP_ERROR.to_owned()) };
+            Action { command: (*command).to_owned(), why_not }
         };
 
         Member {
             name: "n1".to_owned(),
-            up: acceptor.is_some(),
+            up: !is_down,
             promised: promised.into_iter().collect(),
             accepted: accepted.into_iter().collect(),
             disk: records,
@@ -96,13 +101,16 @@ impl Board for DiskBoard {
 
     fn view(&self) -> View {
         let node = self.node_view();
+
+        // A violation is explained by two facts that contradict each other.
         let evidence = |at, text: &str| Evidence { text: text.to_owned(), nodes: vec![node.name.clone()], at };
-        let facts = self.violated_at.map(|violated_at| {
-            [
+        let facts = match self.violated_at {
+            Some(violated_at) => vec![
                 evidence(self.last_sent_at, "n1 has sent a promise or a vote."),
                 evidence(violated_at, "After restarting, n1 no longer remembers it."),
-            ]
-        });
+            ],
+            None => Vec::new(),
+        };
 
         View {
             protocol: "store".to_owned(),
@@ -112,7 +120,7 @@ impl Board for DiskBoard {
                 name: Invariant::DurableBeforeVote.name().to_owned(),
                 says: "After each restart, a node remembers every promise and vote that it has sent.".to_owned(),
                 broken_by: self.violated_at,
-                facts: facts.into_iter().flatten().collect(),
+                facts,
             }],
             nodes: vec![node],
             effects: self.effects.iter().map(|effect| with_kind_prefix(effect)).collect(),
@@ -154,7 +162,7 @@ fn with_kind_prefix(effect: &str) -> String {
     if effect.starts_with("violates") { effect.to_owned() } else { format!("disk     {effect}") }
 }
 
-/// The commands that the page offers.
+/// The commands that the page offers, in the syntax of [`DiskEvent`].
 const COMMANDS: [&str; 10] = [
     "prepare 1",
     "prepare 2",

@@ -9,12 +9,13 @@ use paxos_sim::Header;
 
 /// Returns the rules that `header` selects and, if it names a mutant, a description of the bug.
 pub(crate) fn rules(header: &Header) -> Result<(Rules, Option<&'static str>), String> {
-    let (rules, bug_description) = header.mutant.as_deref().map(Rules::named).transpose()?.unzip();
-    Ok((rules.unwrap_or_else(Rules::correct), bug_description))
+    let Some(mutant_name) = header.mutant.as_deref() else { return Ok((Rules::correct(), None)) };
+    let (rules, bug_description) = Rules::named(mutant_name)?;
+    Ok((rules, Some(bug_description)))
 }
 
-/// Creates the board for a script with this header.
+/// Creates the board (the simulated cluster behind the page) for a script with this header.
 pub(crate) fn board(header: Header) -> Result<Box<dyn Board>, String> {
-    let (rules, broken_rule) = rules(&header)?;
-    Ok(Box::new(game(header, &rules, broken_rule)?))
+    let (rules, bug_description) = rules(&header)?;
+    Ok(Box::new(game(header, &rules, bug_description)?))
 }

@@ -1,5 +1,5 @@
-//! The program behind `cargo paxos play`, `cargo paxos mutants NAME` and `cargo paxos run` for a mutant's script. It
-//! contains only these commands to keep its first build short.
+//! The program behind `cargo paxos play`, `cargo paxos mutants NAME` and `cargo paxos run` for the script of a mutant
+//! (a protocol with one deliberate bug). It contains only these commands to keep its first build short.
 
 use std::process::ExitCode;
 

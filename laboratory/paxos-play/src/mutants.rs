@@ -62,14 +62,14 @@ impl Row {
                 Outcome::Survives(bound) => ("survives", bound.as_str()),
                 Outcome::Blind(reason) => ("blind", *reason),
             };
-            (
-                layer.name().to_owned(),
-                json!({"outcome": verdict, "by": details, "must": mutant.must_be_killed_by(*layer)}),
-            )
+            let is_required = mutant.must_be_killed_by(*layer);
+            (layer.name().to_owned(), json!({"outcome": verdict, "by": details, "must": is_required}))
         };
 
         json!({
-            "mutant": mutant.name(), "protocol": mutant.protocol(), "rule": mutant.rule(),
+            "mutant": mutant.name(),
+            "protocol": mutant.protocol(),
+            "rule": mutant.rule(),
             "story": mutant.explanation(),
             "killed": self.is_killed(),
             "layers": self.outcomes.iter().map(layer_entry).collect::<serde_json::Map<_, _>>(),
@@ -91,18 +91,20 @@ impl Row {
 pub fn run(flags: &Mutants) -> anyhow::Result<ExitCode> {
     // A mutant may fail one of a node's assertions. That is an expected outcome here, so silence the panic messages.
     panic::set_hook(Box::new(|_| {}));
+
     let exit_code = match mutant_from_flag(flags.mutant) {
         Some(mutant) => Ok(single::run(flags, mutant)),
         None => run_matrix(flags),
     };
+
     drop(panic::take_hook());
     exit_code
 }
 
 /// Returns the layer that `--layer` names, or all layers if the flag is absent.
 fn selected_layers(flags: &Mutants) -> Vec<Layer> {
-    let requested = flags.layer.as_ref().and_then(ValueEnum::to_possible_value);
-    let is_selected = |layer: &Layer| requested.as_ref().is_none_or(|value| value.get_name() == layer.name());
+    let requested_layer = flags.layer.as_ref().and_then(ValueEnum::to_possible_value);
+    let is_selected = |layer: &Layer| requested_layer.as_ref().is_none_or(|value| value.get_name() == layer.name());
     Layer::ALL.into_iter().filter(is_selected).collect()
 }
 
@@ -118,6 +120,7 @@ fn test_mutant(flags: &Mutants, mutant: Mutant) -> Row {
             // Keep the model checker's detailed result as well as its outcome.
             row.checker_result = paxos_mutants::model_check_mutant(mutant, &mut |_| {});
         }
+
         let outcome = match &row.checker_result {
             Some(result) if layer == Layer::Checker => Outcome::from_counterexample(result.counterexample.as_ref()),
             _ => test_with_layer(mutant, layer, seed_budget(flags)),
@@ -134,10 +137,11 @@ fn run_matrix(flags: &Mutants) -> anyhow::Result<ExitCode> {
         print_key_and_header(&layers);
     }
 
-    let stop = stop_on_interrupt()?;
+    let stop_flag = stop_on_interrupt()?;
     let mutants = Mutant::all().collect::<Vec<_>>();
     // The text output shows progress by printing each row. JSON is printed only at the end, so it needs a progress bar.
-    let bar = bar("testing", "mutants", mutants.len() as u64, !flags.json);
+    let hide_bar = !flags.json;
+    let bar = bar("testing", "mutants", mutants.len() as u64, hide_bar);
 
     let mut rows = Vec::new();
     let mut reference_results = Vec::new();
@@ -147,36 +151,35 @@ fn run_matrix(flags: &Mutants) -> anyhow::Result<ExitCode> {
         let on_row = |row: Row| {
             bar.inc(1);
             if !flags.json {
-                let format_outcome =
-                    |(layer, outcome): &(Layer, Outcome)| format_cell(*layer, &outcome_text::summary(*layer, outcome));
-                let cells: Vec<String> = row.outcomes.iter().map(format_outcome).collect();
-                say(format!("{:<6} {}", row.mutant, cells.join("  ")).trim_end());
+                print_row(&row);
             }
             rows.push(row);
         };
-        map_in_parallel(scope, &mutants, &stop, |mutant| test_mutant(flags, *mutant), on_row);
+        map_in_parallel(scope, &mutants, &stop_flag, |mutant| test_mutant(flags, *mutant), on_row);
         bar.finish_and_clear();
 
-        // Test the references. The model checker runs as a one-item job so that Ctrl-C can interrupt the wait for it.
+        // Test the references in each layer.
         let checker_results: Vec<CheckerResult> = rows.iter().filter_map(|row| row.checker_result.clone()).collect();
         map_in_parallel(
             scope,
             &layers,
-            &stop,
+            &stop_flag,
             |layer| test_references(*layer, seed_budget(flags)),
             |failures| reference_failures.extend(failures),
         );
+
+        // Model-check the references. The search runs as a one-item job so that Ctrl-C can interrupt the wait for it.
         map_in_parallel(
             scope,
             &[()],
-            &stop,
+            &stop_flag,
             move |()| model_check_references(&checker_results),
             |results| reference_results = results,
         );
         let failed_searches = reference_results.iter().filter(|result| !result.survived());
         reference_failures.extend(failed_searches.map(|result| result.scenario.to_string()));
 
-        let was_interrupted = stop.load(Ordering::Relaxed);
+        let was_interrupted = stop_flag.load(Ordering::Relaxed);
         print_summary(flags, &rows, was_interrupted, &reference_results, &reference_failures);
 
         let all_passed = reference_failures.is_empty() && rows.iter().all(Row::is_killed);
@@ -207,6 +210,13 @@ fn print_key_and_header(layers: &[Layer]) {
     say(format!("mutant {}", headings.join("  ")).trim_end());
 }
 
+fn print_row(row: &Row) {
+    let format_outcome =
+        |(layer, outcome): &(Layer, Outcome)| format_cell(*layer, &outcome_text::summary(*layer, outcome));
+    let cells: Vec<String> = row.outcomes.iter().map(format_outcome).collect();
+    say(format!("{:<6} {}", row.mutant, cells.join("  ")).trim_end());
+}
+
 /// Prints the summary that follows the matrix. With `--json`, it prints all the results as one object instead.
 fn print_summary(
     flags: &Mutants,
@@ -216,6 +226,7 @@ fn print_summary(
     reference_failures: &[String],
 ) {
     let killed_count = rows.iter().filter(|row| row.is_killed()).count();
+
     if flags.json {
         let rows: Vec<_> = rows.iter().map(Row::to_json).collect();
         // After an interruption, it is unknown whether the references survive, unless one has already failed.
@@ -247,17 +258,17 @@ fn print_summary(
     }
 
     if was_interrupted {
-        let total = Mutant::all().count();
+        let mutant_count = Mutant::all().count();
         say(format_args!(
-            "Stopped after testing {} of {total} mutants and catching {killed_count}. Running the command again \
+            "Stopped after testing {} of {mutant_count} mutants and catching {killed_count}. Running the command again \
              starts from the beginning.",
             rows.len()
         ));
     } else {
         let verdict = if reference_failures.is_empty() { "passed" } else { "FAILED" };
-        let layer = if flags.layer.is_some() { "selected layer" } else { "layer" };
+        let noun = if flags.layer.is_some() { "selected layer" } else { "layer" };
         say(format_args!(
-            "{killed_count} of {} mutants were caught by every {layer} that must catch them. The correct protocols \
+            "{killed_count} of {} mutants were caught by every {noun} that must catch them. The correct protocols \
              {verdict} the same tests.",
             rows.len()
         ));

@@ -8,7 +8,7 @@ use paxos_catalogue::{
     ENTRIES, Entry, Make, Options, Protocol, Purpose, Subject, Tuning, Visitor, acceptors, find, tuning,
 };
 use paxos_judge::Explanation;
-use paxos_lab_log::{PROTOCOL, WRONG, Wrong};
+use paxos_lab_log::{PROTOCOL as LAB_PROTOCOL, WRONG as INCORRECT_LAB_RULES, Wrong};
 use paxos_mutants::{Exposure, History, Mutant, WrongService, split_disk_script, store_world, visit};
 use paxos_quorums::Quorums;
 use paxos_sim::{Happening, Header, Script, World};
@@ -42,19 +42,22 @@ pub fn board(header_text: &str) -> Result<Box<dyn Board>, String> {
     if header.quorums.members().len() > MAX_NODES {
         return Err(format!("the page can show at most {MAX_NODES} nodes"));
     }
-    if header.protocol == PROTOCOL {
+    if header.protocol == LAB_PROTOCOL {
         return lab::board(header);
     }
 
+    // The name selects either a protocol or a key-value store that runs on top of one.
     let Some((entry, is_store)) = find(&header.protocol) else {
         let names = ENTRIES.iter().map(|entry| entry.name).chain(Protocol::ALL.map(Protocol::world));
-        let expected = names.chain([PROTOCOL]).collect::<Vec<_>>().join(", ");
+        let expected = names.chain([LAB_PROTOCOL]).collect::<Vec<_>>().join(", ");
         return Err(format!("invalid protocol {:?}: expected one of {expected}", header.protocol));
     };
+
     let options = Options::of(&header)?;
     let acceptors = acceptors(&header)?;
     let quorums = header.quorums;
-    if ["fast", "log-fast"].contains(&entry.name) && !quorums.is_fast(quorums.members()) {
+    let is_fast_paxos = ["fast", "log-fast"].contains(&entry.name);
+    if is_fast_paxos && !quorums.is_fast(quorums.members()) {
         return Err("Fast Paxos requires larger quorums\nhelp: add `quorums fast` to the script's header".to_owned());
     }
 
@@ -93,7 +96,7 @@ fn board_kind(entry: &'static Entry, is_store: bool, mutant: Option<Mutant>) -> 
 fn breakable_rules() -> Vec<Rule> {
     let mutant_rule = |mutant: Mutant| {
         let needs_stored_script = matches!(mutant.exposure(), Exposure::Clients | Exposure::Disk | Exposure::Leases(_));
-        let head = match Script::parse(mutant.script()) {
+        let header_texts = match Script::parse(mutant.script()) {
             Ok(script) => {
                 let (header_lines, _commands) = script.texts();
                 header_lines.into_iter().map(str::to_owned).collect()
@@ -104,20 +107,20 @@ fn breakable_rules() -> Vec<Rule> {
             mutant: mutant.name().to_owned(),
             protocol: mutant.protocol().to_owned(),
             rule: mutant.rule().to_owned(),
-            head,
+            head: header_texts,
             script: needs_stored_script.then(|| mutant.script().to_owned()),
         }
     };
 
-    let lab_rule = |wrong_rule: &Wrong| Rule {
-        mutant: wrong_rule.name.to_owned(),
-        protocol: PROTOCOL.to_owned(),
-        rule: format!("{}: {}", wrong_rule.lab, wrong_rule.does),
+    let lab_rule = |incorrect_rule: &Wrong| Rule {
+        mutant: incorrect_rule.name.to_owned(),
+        protocol: LAB_PROTOCOL.to_owned(),
+        rule: format!("{}: {}", incorrect_rule.lab, incorrect_rule.does),
         head: Vec::new(),
-        script: Some(wrong_rule.script.to_owned()),
+        script: Some(incorrect_rule.script.to_owned()),
     };
 
-    Mutant::all().map(mutant_rule).chain(WRONG.iter().map(lab_rule)).collect()
+    Mutant::all().map(mutant_rule).chain(INCORRECT_LAB_RULES.iter().map(lab_rule)).collect()
 }
 
 /// Builds the board for a cluster. As a [`Visitor`], it is called with the node type of the selected protocol.
@@ -135,9 +138,11 @@ impl BoardBuilder {
     fn build_with_client_history(self) -> Box<dyn Board> {
         let takes_snapshots = true;
         let world = store_world(self.mutant, self.header.setting(), takes_snapshots);
+
         let clients = Box::new(HistoryChecker { history: History::default() });
         let leader_ballot = |node: &WrongService| node.service().replica().replica().leads();
-        Box::new(Game::new(self.header, self.kind, world, leader_ballot, Some(clients), None))
+        let execution_hooks = None;
+        Box::new(Game::new(self.header, self.kind, world, leader_ballot, Some(clients), execution_hooks))
     }
 }
 
@@ -151,7 +156,10 @@ impl Visitor<String> for BoardBuilder {
     fn any<P: Subject>(self, new_node: impl Make<P>) -> Box<dyn Board> {
         let Self { header, kind, acceptors, .. } = self;
         let world = World::new(header.setting(), |id| new_node(id, acceptors).with_changes());
-        Box::new(Game::new(header, kind, world, P::leads, None, None))
+
+        let clients = None;
+        let execution_hooks = None;
+        Box::new(Game::new(header, kind, world, P::leads, clients, execution_hooks))
     }
 }
 

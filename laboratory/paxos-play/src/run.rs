@@ -25,12 +25,14 @@ pub fn run(flags: &Play) -> anyhow::Result<ExitCode> {
     };
 
     // Load the script without applying any commands, so that an invalid header is reported in the terminal.
-    if let Some(Err(error)) = script.as_ref().map(|script| Replay::new(OFFER).show(script, Some(0), &[])) {
+    if let Some(script) = &script
+        && let Err(error) = Replay::new(OFFER).show(script, Some(0), &[])
+    {
         return Ok(usage(error));
     }
 
-    let stop = stop_on_interrupt()?;
+    let stop_flag = stop_on_interrupt()?;
     let engine = Engine::new(OFFER, script.unwrap_or_default());
-    serve(&flags.page, &stop, move |request, should_continue| engine.respond(request, should_continue))?;
+    serve(&flags.page, &stop_flag, move |request, should_continue| engine.respond(request, should_continue))?;
     Ok(ExitCode::SUCCESS)
 }

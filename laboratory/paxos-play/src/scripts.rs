@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, bail};
 use paxos_judge::{Verdict, judge};
-use paxos_lab_log::PROTOCOL;
+use paxos_lab_log::PROTOCOL as LAB_PROTOCOL;
 use paxos_mutants::{Exposure, History, Mutant, WrongService, run_disk_commands, store_world};
 use paxos_quick::{
     output::{on_stderr, say},
@@ -28,12 +28,14 @@ pub fn replay(flags: &Run, text: &str) -> anyhow::Result<ExitCode> {
     if is_disk_script(text) {
         return replay_disk_script(flags, text);
     }
+
     let script = Script::parse(text).with_context(|| format!("{file_name}"))?;
 
     // Some of the store's bugs are visible only to clients, so their scripts need a check of the client history too.
     let mutant = script.header.mutant.as_deref().and_then(|name| name.parse::<Mutant>().ok());
-    if let Some(mutant) =
-        mutant.filter(|mutant| mutant.exposure() == Exposure::Clients && script.header.protocol != PROTOCOL)
+    if let Some(mutant) = mutant
+        && mutant.exposure() == Exposure::Clients
+        && script.header.protocol != LAB_PROTOCOL
     {
         return replay_with_client_history(flags, &script, mutant);
     }
@@ -49,6 +51,8 @@ fn replay_with_client_history(flags: &Run, script: &Script, mutant: Mutant) -> a
     let active_mutant = if flags.correct { None } else { Some(mutant) };
     let takes_snapshots = true;
     let world = store_world(active_mutant, script.header.setting(), takes_snapshots);
+
+    // Without the bug, some of the script's commands may be impossible, so `--correct` comments them out.
     let corrected_script = flags.correct.then(|| script.corrected(world.clone()));
     let script = corrected_script.as_ref().unwrap_or(script);
 
@@ -71,9 +75,13 @@ fn replay_with_client_history(flags: &Run, script: &Script, mutant: Mutant) -> a
 /// Replays a script for a single node and its disk. The exit code is 1 if the node forgets a promise or a vote.
 fn replay_disk_script(flags: &Run, text: &str) -> anyhow::Result<ExitCode> {
     let file_name = flags.file.display();
-    let mutant = lines(text).find_map(|(_, line)| {
+    let mutant = lines(text).find_map(|(_line_number, line)| {
         let mut words = line.split_whitespace();
-        (words.next() == Some("mutant")).then(|| words.next().unwrap_or_default().parse::<Mutant>())
+        if words.next() != Some("mutant") {
+            return None;
+        }
+        let mutant_name = words.next().unwrap_or_default();
+        Some(mutant_name.parse::<Mutant>())
     });
 
     let result = match mutant.transpose().and_then(|mutant| run_disk_commands(text, mutant)) {
@@ -82,8 +90,8 @@ fn replay_disk_script(flags: &Run, text: &str) -> anyhow::Result<ExitCode> {
     };
 
     if flags.json {
-        let violated: &[&str] = if result.lost_data { &["DurableBeforeVote"] } else { &[] };
-        say(json!({"script": result.text, "violated": violated}));
+        let violated_invariants: &[&str] = if result.lost_data { &["DurableBeforeVote"] } else { &[] };
+        say(json!({"script": result.text, "violated": violated_invariants}));
     } else {
         say(&result.text);
     }

@@ -1,5 +1,5 @@
-//! Runs the model checker on a small cluster for the page's "Find a run that violates one…" button, which looks for a
-//! run that violates an invariant.
+//! Runs the model checker for the page's "Find a run that violates one…" button. It searches a small cluster, or a
+//! single node and its disk, for a run that violates an invariant. A *mutant* is a protocol with one deliberate bug.
 
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -44,8 +44,8 @@ pub enum End {
     Written,
 }
 
-/// Searches all runs of at most `depth` steps for one that violates an invariant. Given a mutant (a protocol with one
-/// deliberate bug), it searches the cluster that is known to expose that bug.
+/// Searches all runs of at most `depth` steps for one that violates an invariant. Given a mutant, it searches the
+/// cluster that is known to expose the mutant's bug.
 ///
 /// The search stops early if `should_continue` returns false.
 ///
@@ -65,30 +65,18 @@ pub fn search(
 
     let (scenario, invariants) = match mutant.map(Mutant::exposure) {
         Some(Exposure::Search(scenario, invariant)) => (scenario, vec![invariant]),
-        None => (
-            default_scenario(protocol).ok_or_else(|| format!("unknown protocol {protocol:?}"))?,
-            Invariant::ALL.to_vec(),
-        ),
-        Some(exposure) => {
-            // The model checker can't find this bug, so return the stored script.
-            let violated_invariant = mutant.and_then(Mutant::violated_invariant).map(Invariant::name);
-            return Ok(Searched {
-                breaks: if exposure == Exposure::Clients { Some(LINEARIZABLE) } else { violated_invariant },
-                cluster: String::new(),
-                states: 0,
-                depth: 0,
-                end: Some(End::Written),
-                script: mutant.map(|mutant| mutant.script().to_owned()),
-                blind: mutant.and_then(|mutant| Layer::Checker.why_blind(mutant)),
-            });
+        None => {
+            let scenario = default_scenario(protocol).ok_or_else(|| format!("unknown protocol {protocol:?}"))?;
+            (scenario, Invariant::ALL.to_vec())
         }
+        Some(exposure) => return Ok(stored_script_result(mutant, exposure)),
     };
 
     let limits = Limits { invariants, depth, states: MAX_STATES, bytes: MAX_MEMORY_BYTES, ..Limits::default() };
-    let stop = limits.stop.clone();
+    let stop_flag = limits.stop.clone();
     let search = Search { scenario, mutant, limits };
     let ScenarioResult { violation, progress, is_exhaustive } =
-        search.run(&mut |_| stop.store(!should_continue(), Relaxed));
+        search.run(&mut |_| stop_flag.store(!should_continue(), Relaxed));
 
     let end = match violation {
         Some(_) => Some(End::Found),
@@ -96,6 +84,7 @@ pub fn search(
         None if progress.states + 1 >= MAX_STATES => Some(End::Limit),
         None => None,
     };
+
     Ok(Searched {
         breaks: mutant.and_then(Mutant::violated_invariant).map(Invariant::name),
         cluster: scenario.to_string(),
@@ -107,10 +96,24 @@ pub fn search(
     })
 }
 
+/// Returns the mutant's stored script as the result, for a bug that the model checker can't find.
+fn stored_script_result(mutant: Option<Mutant>, exposure: Exposure) -> Searched {
+    let violated_invariant = mutant.and_then(Mutant::violated_invariant).map(Invariant::name);
+    Searched {
+        breaks: if exposure == Exposure::Clients { Some(LINEARIZABLE) } else { violated_invariant },
+        cluster: String::new(),
+        states: 0,
+        depth: 0,
+        end: Some(End::Written),
+        script: mutant.map(|mutant| mutant.script().to_owned()),
+        blind: mutant.and_then(|mutant| Layer::Checker.why_blind(mutant)),
+    }
+}
+
 /// Returns a scenario that is small enough to search for `protocol` or, if that names a store, for the protocol beneath
 /// it. The scenario is borrowed from the protocol's first searchable mutant.
 fn default_scenario(protocol: &str) -> Option<Scenario> {
-    let (entry, _) = find(protocol)?;
+    let (entry, _is_store) = find(protocol)?;
 
     // `paxos-small` and the leaderless logs have no mutants, so they use the scenario of a related protocol.
     let protocol_with_mutants = if entry.name == "small" { "multi" } else { entry.name.trim_start_matches("log-") };
@@ -126,11 +129,22 @@ fn search_disk(mutant: Option<Mutant>, depth: usize) -> Searched {
     let depth = depth.min(MAX_DISK_DEPTH);
     let (counterexample, states) = search_disk_runs(mutant, depth);
     let script = counterexample.zip(mutant).map(|(events, mutant)| format_disk_script("", mutant, &events));
-    let end = if script.is_some() { Some(End::Found) } else { (depth == MAX_DISK_DEPTH).then_some(End::Limit) };
 
-    let breaks = Some(Invariant::DurableBeforeVote.name());
-    let cluster = "one node and its disk".to_owned();
-    Searched { breaks, cluster, states, depth, end, script, blind: None }
+    let end = match script {
+        Some(_) => Some(End::Found),
+        None if depth == MAX_DISK_DEPTH => Some(End::Limit),
+        None => None,
+    };
+
+    Searched {
+        breaks: Some(Invariant::DurableBeforeVote.name()),
+        cluster: "one node and its disk".to_owned(),
+        states,
+        depth,
+        end,
+        script,
+        blind: None,
+    }
 }
 
 /// The maximum number of steps in a search of a node and its disk. A deeper search would take minutes.

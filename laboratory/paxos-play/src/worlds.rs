@@ -5,7 +5,7 @@
 //! so that a run can be exported as a test.
 
 use paxos_catalogue::{Options, acceptors};
-use paxos_lab_log::{Cluster, Node, PROTOCOL, Rules};
+use paxos_lab_log::{Cluster, Node, PROTOCOL as LAB_PROTOCOL, Rules};
 pub use paxos_mutants::visit;
 use paxos_mutants::{Mutant, store_world};
 use paxos_quick::{
@@ -24,9 +24,9 @@ use crate::lab;
 /// Fails if the protocol or the mutant is unknown, if the protocol doesn't support one of the header's options, or if
 /// the mutant can't run in a simulated cluster.
 pub fn run_in_world<W: WorldTask>(header: &Header, use_correct_rules: bool, task: W) -> Result<W::Output, String> {
-    if header.protocol == PROTOCOL {
+    if header.protocol == LAB_PROTOCOL {
         let cluster = Cluster::of(header)?;
-        let (header_rules, _) = lab::rules(header)?;
+        let (header_rules, _bug_description) = lab::rules(header)?;
         let rules = if use_correct_rules { Rules::correct() } else { header_rules };
         let world = World::new(header.setting(), |id| Node::new(id, cluster, rules.clone()));
         return Ok(task.run(|| world.clone(), &lab_process_spec(header, use_correct_rules)?));
@@ -44,24 +44,15 @@ pub fn run_in_world<W: WorldTask>(header: &Header, use_correct_rules: bool, task
 
     let options = Options::of(header)?;
     let active_mutant = if use_correct_rules { None } else { Some(mutant) };
-    let mutant_code =
-        active_mutant.map_or_else(|| "None::<Mutant>".to_owned(), |mutant| format!("Some(Mutant::{mutant})"));
+    let mutant_code = match active_mutant {
+        Some(mutant) => format!("Some(Mutant::{mutant})"),
+        None => "None::<Mutant>".to_owned(),
+    };
 
     // Mutants of membership changes.
     if mutant.changes_members() {
         let quorums = acceptors(header)?;
-        let log_options = options.log;
-        let quorums_code =
-            format!("quorums.rule().of(NodeSet::first({})).expect(\"quorums\")", quorums.members().len());
-        let constructor =
-            format!("WrongLog::with_options({mutant_code}, id, {quorums_code}, {log_options:?}).with_changes()");
-        let imports = vec!["paxos_multi::Options", "paxos_mutants::{Mutant, Subject, WrongLog}"];
-        let spec = if protocol == "raft" {
-            let constructor = format!("WrongRaft::new({mutant_code}, id, {quorums_code}).with_changes()");
-            ProcessSpec::new(vec!["paxos_mutants::{Mutant, Subject, WrongRaft}"], "WrongRaft<String>", constructor)
-        } else {
-            ProcessSpec::new(imports, "WrongLog<String>", constructor)
-        };
+        let spec = membership_process_spec(protocol, &mutant_code, quorums.members().len(), &options);
         return Ok(visit(protocol, active_mutant, &options, TaskRunner::new(header, task, quorums, spec)));
     }
 
@@ -69,11 +60,8 @@ pub fn run_in_world<W: WorldTask>(header: &Header, use_correct_rules: bool, task
     if let Some((imports, process_type)) = paxos_mutants::rust_imports_and_type(protocol) {
         let constructor = format!("{}::new({mutant_code}, id, quorums)", process_type.trim_end_matches("<String>"));
         let spec = ProcessSpec::new(imports.to_vec(), process_type, constructor);
-        return Ok(paxos_mutants::visit_wrong_replica(
-            protocol,
-            active_mutant,
-            TaskRunner::new(header, task, setting.quorums, spec),
-        ));
+        let runner = TaskRunner::new(header, task, setting.quorums, spec);
+        return Ok(paxos_mutants::visit_wrong_replica(protocol, active_mutant, runner));
     }
 
     if protocol != "kv" {
@@ -84,9 +72,26 @@ pub fn run_in_world<W: WorldTask>(header: &Header, use_correct_rules: bool, task
     let options_code = "Options { pipeline: 2, batch_commands: 1, compact_after: 60, ..Options::default() }";
     let constructor = format!("WrongService::new({mutant_code}, id, quorums, {options_code})");
     let imports = vec!["paxos_kv::Options", "paxos_mutants::{Mutant, WrongService}"];
-    let takes_snapshots = true;
     let spec = ProcessSpec::new(imports, "WrongService", constructor);
+
+    let takes_snapshots = true;
     Ok(task.run(|| store_world(active_mutant, setting, takes_snapshots), &spec))
+}
+
+/// Returns the Rust source code that creates a Raft or Multi-Paxos node with membership changes.
+fn membership_process_spec(protocol: &str, mutant_code: &str, member_count: usize, options: &Options) -> ProcessSpec {
+    let quorums_code = format!("quorums.rule().of(NodeSet::first({})).expect(\"quorums\")", member_count);
+    if protocol == "raft" {
+        let constructor = format!("WrongRaft::new({mutant_code}, id, {quorums_code}).with_changes()");
+        let imports = vec!["paxos_mutants::{Mutant, Subject, WrongRaft}"];
+        return ProcessSpec::new(imports, "WrongRaft<String>", constructor);
+    }
+
+    let log_options = options.log;
+    let constructor =
+        format!("WrongLog::with_options({mutant_code}, id, {quorums_code}, {log_options:?}).with_changes()");
+    let imports = vec!["paxos_multi::Options", "paxos_mutants::{Mutant, Subject, WrongLog}"];
+    ProcessSpec::new(imports, "WrongLog<String>", constructor)
 }
 
 /// Returns the Rust source code that creates a node of the log from the labs.

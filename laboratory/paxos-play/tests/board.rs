@@ -27,7 +27,7 @@ use paxos_play::{End, OFFER, board, search};
 use paxos_sim::{Script, World};
 
 /// Returns what the page shows after the last command of `script`.
-fn show_end(script: &str) -> Answer {
+fn show_final_position(script: &str) -> Answer {
     Replay::new(OFFER).show(script, None, &[]).expect("a script")
 }
 
@@ -60,16 +60,13 @@ fn boards_reproduce_the_effects_in_stored_scripts() {
     let protocol_folders =
         ["basic", "fast", "multi", "raft", "cas", "epaxos"].map(|name| format!("crates/paxos-{name}/tests/scripts"));
     let log_folders = ["basic", "fast"].map(|name| format!("crates/paxos-instances/tests/scripts/{name}"));
+    let folders = protocol_folders.into_iter().chain(log_folders).chain([MUTANT_SCRIPTS_FOLDER.to_owned()]);
 
-    for text in protocol_folders
-        .into_iter()
-        .chain(log_folders)
-        .chain([MUTANT_SCRIPTS_FOLDER.to_owned()])
-        .flat_map(|folder| scripts_in(&folder))
-    {
+    for text in folders.flat_map(|folder| scripts_in(&folder)) {
         script_count += 1;
-        let Answer { head, commands, .. } = Replay::new(OFFER).show(&text, Some(0), &[]).expect(&text);
-        let mut board = board(&head).expect("the page has shown it");
+        let Answer { head: header, commands, .. } = Replay::new(OFFER).show(&text, Some(0), &[]).expect(&text);
+        let mut board = board(&header).expect("the page has shown it");
+
         let is_command = |line: &&str| commands.iter().any(|command| command == line);
         let mut remaining_lines = text.lines().skip_while(|line| !is_command(line)).skip(1);
 
@@ -156,7 +153,7 @@ fn two_chosen_values_violate_agreement() {
         "protocol basic\nnodes 3\nloopback at-once\nmutant M3b\n{choose_blue}{propose_green}crash n2 keeping 1"
     );
 
-    let view = show_end(&script).view;
+    let view = show_final_position(&script).view;
     assert_eq!(view.chosen.map(|chosen| chosen.len()), Some(2));
     assert!(view.invariants.iter().any(|invariant| invariant.name == "Agreement" && invariant.broken_by.is_some()));
 }
@@ -177,11 +174,13 @@ fn the_pages_buttons_can_change_the_membership() {
     for protocol in ["multi\noption window 2", "raft"] {
         let header = format!("protocol {protocol}\nnodes 4\ndisk at-once\nloopback at-once\noption members 3\n");
         let mut board = board(&header).expect("a head");
-        let button = |view: View, node: usize, name: &str| {
+        let find_button = |view: View, node: usize, name: &str| {
             view.nodes[node].requests.iter().find(|request| request.name == name).expect("a button").clone()
         };
 
-        assert!(button(board.view(), 3, "Add").why_not.is_some_and(|reason| reason.starts_with("there is no leader")));
+        assert!(
+            find_button(board.view(), 3, "Add").why_not.is_some_and(|reason| reason.starts_with("there is no leader"))
+        );
 
         for (node, name, expected_roles) in [
             (0, "Lead", ["voter", "voter", "voter", "spare"]),
@@ -189,7 +188,7 @@ fn the_pages_buttons_can_change_the_membership() {
             (3, "Make voter", ["voter"; 4]),
             (0, "Remove", ["removed", "voter", "voter", "voter"]),
         ] {
-            let command = button(board.view(), node, name).command;
+            let command = find_button(board.view(), node, name).command;
             for command in [command.as_str(), "stabilize", "fire n1 Heartbeat", "stabilize"] {
                 // n1 no longer has a heartbeat timer once it has transferred its leadership.
                 assert!(board.apply(command).is_ok() || command.starts_with("fire"), "{command}");
@@ -207,12 +206,12 @@ fn the_pages_buttons_can_change_the_membership() {
 /// nodes form a quorum.
 #[test]
 fn only_a_slots_voters_can_choose_its_value() {
-    let view = show_end(&mutant_script("G6")).view;
+    let view = show_final_position(&mutant_script("G6")).view;
     let question = view.question.expect("the votes show it");
     assert_eq!(question.why, "Only n2 and n3 voted for a in b1.3. Only votes from n3 and n4 count in s1.");
     assert!(view.drawing.contains("s0: members 1") && !view.drawing.contains("s1: a is chosen"));
 
-    let view = show_end(&mutant_script("G3")).view;
+    let view = show_final_position(&mutant_script("G3")).view;
     let chosen = view.chosen.expect("the votes show it");
     let values: Vec<_> = chosen.iter().map(|decision| decision.value.as_str()).collect();
     assert_eq!(values, ["members 1: n1 n4 n5", "a", "b"]);
@@ -224,8 +223,9 @@ fn only_a_slots_voters_can_choose_its_value() {
 fn a_message_omits_an_empty_chosen_prefix() {
     let script = "protocol multi\nnodes 3\ndisk at-once\nloopback at-once\nrequest n1 campaign\nstabilize\n\
                   request n1 propose a\n";
-    let message_texts =
-        |script: &str| show_end(script).view.messages.into_iter().map(|message| message.text).collect::<Vec<_>>();
+    let message_texts = |script: &str| {
+        show_final_position(script).view.messages.into_iter().map(|message| message.text).collect::<Vec<_>>()
+    };
     assert_eq!(message_texts(script), ["Accept b1.1 s0 a"; 2]);
     assert_eq!(
         message_texts(&format!("{script}stabilize\nrequest n1 propose b")),
@@ -238,8 +238,10 @@ fn a_message_omits_an_empty_chosen_prefix() {
 #[test]
 fn a_violation_within_a_command_is_explained() {
     let script = "protocol basic\nnodes 3\ndisk at-once\nloopback at-once\nmutant M7\nrequest n1 propose a\nstabilize";
-    let violated = show_end(script).view.invariants.into_iter().filter(|invariant| invariant.broken_by == Some(2));
-    let facts: Vec<_> = violated.flat_map(|invariant| invariant.facts).map(|fact| (fact.text, fact.at)).collect();
+    let violated_invariants =
+        show_final_position(script).view.invariants.into_iter().filter(|invariant| invariant.broken_by == Some(2));
+    let facts: Vec<_> =
+        violated_invariants.flat_map(|invariant| invariant.facts).map(|fact| (fact.text, fact.at)).collect();
     assert_eq!(facts, [("n1 has learned a.".into(), 2), ("Only n1 voted for a in b1.1.".into(), 2)]);
 }
 
@@ -248,12 +250,8 @@ fn a_violation_within_a_command_is_explained() {
 #[test]
 fn each_fact_names_its_nodes_and_its_step() {
     let facts_for = |script: &str, name: &str| {
-        let invariant = show_end(script)
-            .view
-            .invariants
-            .into_iter()
-            .find(|invariant| invariant.name == name)
-            .expect("an invariant");
+        let mut invariants = show_final_position(script).view.invariants.into_iter();
+        let invariant = invariants.find(|invariant| invariant.name == name).expect("an invariant");
         invariant.facts.into_iter().map(|fact| (fact.text, fact.nodes.join(" "), fact.at)).collect::<Vec<_>>()
     };
     let fact = |text: &str, nodes: &str, at| (text.to_owned(), nodes.to_owned(), at);
@@ -273,7 +271,7 @@ fn each_fact_names_its_nodes_and_its_step() {
 #[test]
 fn a_node_shows_its_per_slot_promises_and_its_snapshot() {
     let promised_and_learned = |script: &str| {
-        let nodes = show_end(script).view.nodes.into_iter();
+        let nodes = show_final_position(script).view.nodes.into_iter();
         nodes.flat_map(|node| node.promised.into_iter().chain(node.learned)).collect::<Vec<_>>()
     };
 
@@ -293,7 +291,7 @@ fn a_node_shows_its_per_slot_promises_and_its_snapshot() {
 #[test]
 fn the_diagram_contains_only_valid_xml_characters() {
     let script = "protocol basic\nnodes 3\nrequest n1 propose a\u{ffff}b";
-    let drawing = show_end(script).view.drawing;
+    let drawing = show_final_position(script).view.drawing;
     assert!(drawing.contains("propose a b") && !drawing.contains('\u{ffff}'));
 }
 
@@ -301,7 +299,7 @@ fn the_diagram_contains_only_valid_xml_characters() {
 #[test]
 fn a_step_syncs_its_disk_once() {
     let script = "protocol fast\nnodes 4\nquorums fast\ndisk at-once\nloopback at-once\nrequest n1 propose a";
-    let response = show_end(script);
+    let response = show_final_position(script);
     assert_eq!(response.view.nodes[0].disk.len(), 2);
     assert_eq!(response.view.cost.expect("a cluster has a cost").syncs, 1);
 }
@@ -313,10 +311,8 @@ fn a_search_finds_the_bug_or_explains_why_it_cannot() {
     assert_eq!((disk_result.end, disk_result.breaks), (Some(End::Found), Some("DurableBeforeVote")));
 
     let store_result = search("kv", Some("S1"), 6, &|| true).expect("a search");
-    assert!(
-        store_result.blind.is_some_and(|reason| reason.contains("responses to clients"))
-            && store_result.script.is_some()
-    );
+    assert!(store_result.blind.is_some_and(|reason| reason.contains("responses to clients")));
+    assert!(store_result.script.is_some());
 }
 
 #[test]
@@ -338,7 +334,7 @@ fn a_vote_on_disk_can_choose_a_value() {
                  deliver n1 n2 Prepare\nsync\ndeliver n2 n1 Promise\nsync\ndeliver n1 n2 Accept\n{crash}"
             );
 
-            let response = show_end(&script);
+            let response = show_final_position(&script);
             assert_eq!(response.problem, None);
             let chosen = response.view.chosen.expect("the votes show it").pop();
             assert_eq!(response.view.drawing.contains("is chosen"), chosen.is_some(), "{protocol}");
@@ -356,7 +352,7 @@ fn a_vote_on_disk_can_choose_a_value() {
 fn a_hint_explains_why_a_value_was_proposed() {
     let hint_after = |header: &str, commands: &str| {
         let script = format!("protocol {header}\ndisk at-once\nloopback at-once\n{commands}");
-        show_end(&script).guide.hint
+        show_final_position(&script).guide.hint
     };
     let basic_hint_after = |commands: &str| hint_after("basic\nnodes 3", commands);
 
@@ -422,6 +418,7 @@ fn a_store_accepts_the_pages_requests() {
         let mut board = board(header).expect("a board");
         for name in ["Open a session", "Append to k", "Get k", "Get k"] {
             let requests = board.view().nodes.swap_remove(0).requests;
+
             let request = requests.into_iter().find(|request| request.name == name).expect(name);
             board.apply(&request.command).unwrap_or_else(|error| panic!("{header}: {error}"));
         }
@@ -440,6 +437,7 @@ fn the_cost_of_a_run_grows_linearly() {
         allocation_counter::measure(|| _ = replay.show(script, Some(position), &[]).expect("a script")).bytes_total
     };
 
+    // Each round has four commands.
     let short_run = bytes_allocated(&mut Replay::new(OFFER), &script_with_rounds(50), 200);
     let mut replay = Replay::new(OFFER);
     let long_script = script_with_rounds(500);
@@ -472,6 +470,7 @@ fn random_runs_on_a_board_match_the_simulator() {
 
         for _ in 0..60 {
             let view = board.view();
+            // A message without a specific explanation gets this generic one.
             let is_explained = |message: &Envelope| !message.says.ends_with("has sent this message");
             assert!(view.messages.iter().all(is_explained), "{:?}", view.messages);
 
@@ -483,23 +482,21 @@ fn random_runs_on_a_board_match_the_simulator() {
             }
         }
 
-        assert_eq!(
-            replay_in_world(protocol, &transcript),
-            transcript.lines().map(str::trim).collect::<Vec<_>>(),
-            "{protocol} {seed}"
-        );
+        let transcript_lines: Vec<_> = transcript.lines().map(str::trim).collect();
+        assert_eq!(replay_in_world(protocol, &transcript), transcript_lines, "{protocol} {seed}");
     }
 }
 
-/// Plays random runs of Basic Paxos, and checks every claim in the page's hints against [`Facts`] that are collected
-/// independently from the disks and the messages.
+/// Plays random runs of Basic Paxos, and checks every *claim* (factual statement) in the page's hints against [`Facts`]
+/// that are collected independently from the disks and the messages.
 #[test]
 fn every_claim_in_a_hint_is_true() {
     let mut checked_claims = BTreeSet::new();
     // These cluster sizes and seeds quickly reach every kind of claim.
-    let runs = [(3, 0..30), (4, 60..75), (5, 20..30)];
-    for (node_count, seed) in runs.into_iter().flat_map(|(node_count, seeds)| seeds.map(move |seed| (node_count, seed)))
-    {
+    let seeds_by_size = [(3, 0..30), (4, 60..75), (5, 20..30)];
+    let runs = seeds_by_size.into_iter().flat_map(|(node_count, seeds)| seeds.map(move |seed| (node_count, seed)));
+
+    for (node_count, seed) in runs {
         let header = format!("protocol basic\nnodes {node_count}\ndisk at-once\nloopback at-once\n");
         let mut board = board(&header).expect("a board");
         let mut random = Random::new(seed);
@@ -508,12 +505,16 @@ fn every_claim_in_a_hint_is_true() {
         let mut view = board.view();
 
         for step in 0..40 {
-            let pending = board.next_pending(&[]);
+            let pending_command = board.next_pending(&[]);
             let mut commands = offered_commands(&view);
             commands.retain(|command| !command.starts_with("lose") && !command.starts_with("cut"));
+
             // Mostly take the pending step, so that most messages arrive and the cluster sometimes falls quiet.
             let picks_randomly = step % 20 < 5 || random.next().is_multiple_of(8);
-            let command = pending.filter(|_| !picks_randomly).unwrap_or_else(|| random.pick(commands));
+            let command = match pending_command {
+                Some(command) if !picks_randomly => command,
+                _ => random.pick(commands),
+            };
 
             board.apply(&command).unwrap_or_else(|error| panic!("{command}: {error}"));
             script += &format!("{command}\n");
@@ -555,18 +556,18 @@ impl Facts {
     /// Updates the facts after `command`, given the views before and after it.
     fn record(&mut self, old_view: &View, command: &str, new_view: &View) {
         let delivered_name = command.strip_prefix("deliver ").or_else(|| command.strip_prefix("duplicate "));
-        let delivered =
-            old_view.messages.iter().filter(|sent| delivered_name == Some(&sent.name)).map(Envelope::hold_key);
+        let delivered_messages =
+            old_view.messages.iter().filter(|message| delivered_name == Some(&message.name)).map(Envelope::hold_key);
 
         // A node's message to itself arrives immediately, so it appears only as an effect, such as
         // `elect    n1 → n1  Promise b1.1`. Without the arrow and the first word, it reads like a delivered message.
         let effects: Vec<String> = new_view.effects.iter().map(|effect| effect.replace(" →", "")).collect();
-        let loopback = effects
+        let loopback_messages = effects
             .iter()
             .filter_map(|effect| effect.split_once(' ').map(|(_kind, rest)| rest.trim_start().to_owned()))
             .filter(|text| text.split_whitespace().next() == text.split_whitespace().nth(1));
 
-        for message in delivered.chain(loopback) {
+        for message in delivered_messages.chain(loopback_messages) {
             let words: Vec<&str> = message.split_whitespace().collect();
             if let [from, to, kind @ ("Promise" | "Accepted"), ballot, ..] = *words {
                 let senders = self.replies.entry([to, kind, ballot].map(str::to_owned)).or_default();
@@ -596,8 +597,14 @@ impl Facts {
 
     /// Finds the claims that `hint` makes. Returns a phrase that identifies each claim, and whether the claim is true.
     fn check_claims(&self, hint: &str) -> Vec<(&'static str, bool)> {
-        let word_after = |phrase: &str| hint.split_once(phrase)?.1.split([' ', ',', '.']).next();
-        let word_before = |phrase: &str| hint.split_once(phrase)?.0.rsplit(' ').next();
+        let word_after = |phrase: &str| {
+            let (_, suffix) = hint.split_once(phrase)?;
+            suffix.split([' ', ',', '.']).next()
+        };
+        let word_before = |phrase: &str| {
+            let (prefix, _) = hint.split_once(phrase)?;
+            prefix.rsplit(' ').next()
+        };
         let mut claims = Vec::new();
 
         // "n2 and n3 have already voted for blue in b1.1": the named nodes must really have cast that vote.
@@ -605,12 +612,11 @@ impl Facts {
             let (value, rest) = rest.split_once(" in ").expect("a ballot");
             let ballot: String = rest.split(['.', ',']).take(2).collect::<Vec<_>>().join(".");
             let voters = &self.votes[&(ballot, value.to_owned())];
+
             let words = subject.rsplit(", but ").next().expect("a start").split([' ', ',']);
             let named_nodes: Vec<&str> = words.filter(|word| word.starts_with('n')).collect();
-            claims.push((
-                "already voted",
-                !named_nodes.is_empty() && named_nodes.iter().all(|node| voters.contains(*node)),
-            ));
+            let all_voted = !named_nodes.is_empty() && named_nodes.iter().all(|node| voters.contains(*node));
+            claims.push(("already voted", all_voted));
         }
 
         // "n2 must propose blue": the hint may go on to say whether that value was already chosen.
@@ -628,12 +634,15 @@ impl Facts {
 
         // "n1 needs one more promise": the count must match the replies that have arrived.
         if let Some(node) = word_before(" needs ") {
-            let key = |kind| [node, kind, &self.last_ballots[node]].map(str::to_owned);
-            let [promises, votes] =
-                ["Promise", "Accepted"].map(|kind| self.replies.get(&key(kind)).map_or(0, BTreeSet::len));
-            let (kind, received) = if promises >= self.majority { ("vote", votes) } else { ("promise", promises) };
-            let missing = self.majority - received;
-            let expected = if missing == 1 { format!("one more {kind}") } else { format!("{missing} more {kind}s") };
+            let reply_key = |kind| [node, kind, &self.last_ballots[node]].map(str::to_owned);
+            let [promise_count, vote_count] =
+                ["Promise", "Accepted"].map(|kind| self.replies.get(&reply_key(kind)).map_or(0, BTreeSet::len));
+
+            let (kind, received_count) =
+                if promise_count >= self.majority { ("vote", vote_count) } else { ("promise", promise_count) };
+            let missing_count = self.majority - received_count;
+            let expected =
+                if missing_count == 1 { format!("one more {kind}") } else { format!("{missing_count} more {kind}s") };
             claims.push(("needs", hint.contains(&format!("needs {expected}"))));
         }
 

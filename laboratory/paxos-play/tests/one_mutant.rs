@@ -1,4 +1,5 @@
-//! Tests `paxos mutants NAME`, which reports how each layer (kind of test) handles one deliberately buggy protocol.
+//! Tests `paxos mutants NAME`, which reports whether each layer (kind of test) *kills*, or catches, one *mutant*: a
+//! protocol with a deliberate bug, named by a code such as `M2`.
 //!
 //! `cargo paxos` runs this command in an unoptimised program, so it must avoid long searches and say what it skipped.
 
@@ -32,10 +33,12 @@ fn numbers_in(text: &str) -> Vec<u64> {
 /// Returns the number of seeds that a randomised layer tried, according to the details in its row.
 fn seeds_tried(details: &str) -> u64 {
     let first_number = *numbers_in(details).first().expect("a seed or a number of seeds");
-    match details {
-        _ if details.contains("a seed saved") => 1,
-        _ if details.contains("with seed ") => first_number + 1, // a search starts at seed 0
-        _ => first_number,
+    if details.contains("a seed saved") {
+        1
+    } else if details.contains("with seed ") {
+        first_number + 1 // a search starts at seed 0
+    } else {
+        first_number
     }
 }
 
@@ -43,8 +46,10 @@ fn seeds_tried(details: &str) -> u64 {
 fn the_table_explains_each_result() {
     let output = run_mutants("M2");
     assert!(output.contains("\nlayer            result    details\n"), "{output}");
+
     let script_details = "the mutant's script violates Agreement at line 67; 0 of the 7 regular test scripts catch it";
     assert_eq!(layer_row(&output, Layer::Script), ("caught", script_details));
+
     let checker_details =
         "the model checker finds a violation after 11 steps (a counterexample saved from an earlier search)";
     assert_eq!(layer_row(&output, Layer::Checker), ("caught", checker_details));
@@ -67,7 +72,8 @@ fn a_shortened_search_says_how_to_run_the_full_one() {
     assert!(output.contains("paxos mutants M2 --quick --layer linearizability`"), "{output}");
 }
 
-/// This test also notices a stale seed or script, because the command then falls back to a search.
+/// Every result must come from a saved run or a few seeds. A stale seed or script fails this test, because the command
+/// then falls back to a search.
 #[test]
 fn no_mutant_needs_a_long_search() {
     for mutant in Mutant::all() {
@@ -92,8 +98,8 @@ fn no_mutant_needs_a_long_search() {
     }
 }
 
-/// Users' scripts read these values, so they must not change. `src/mutants/outcome_text.rs` rewords them for the text
-/// output.
+/// Users' scripts read the JSON values, so they must not change. `src/mutants/outcome_text.rs` rewords them for the
+/// text output.
 #[test]
 fn json_results_keep_their_wording() {
     for (name, layer, outcome, details) in [
@@ -123,8 +129,9 @@ fn full_searches_find_the_runs_that_are_replayed() {
         assert!(default_details.starts_with(&format!("{search_details} (")), "{search_details}: {default_output}");
 
         let json_details = json["layers"][layer.name()]["by"].as_str().expect("a text");
+        let json_numbers = numbers_in(json_details);
         assert!(
-            !numbers_in(json_details).is_empty() && numbers_in(json_details) == numbers_in(search_details),
+            !json_numbers.is_empty() && json_numbers == numbers_in(search_details),
             "{json_details}: {search_details}"
         );
     }

@@ -5,7 +5,7 @@ use crate::{
     Bar, Bars, Series,
     canvas::{Anchor, BASELINE_OFFSET, Canvas, LINE_SPACING, NO_DATA_MESSAGE, SMALL_FONT, format_px},
     frame::{Frame, axis_title, horizontal_scale, max_label_width},
-    legend::{draw_marker, hue_class},
+    legend::{NORMAL_MARKER_SIZE, draw_marker, hue_class},
     number::{format_compact, format_interval, format_plain, is_drawable},
     scale::{Scale, Start},
     text::{BOLD_FACTOR, width, wrap},
@@ -19,24 +19,23 @@ pub(crate) fn draw(canvas: &mut Canvas, chart: &Bars) -> usize {
     let values: Vec<f64> =
         visible_bars.iter().flat_map(|bar| [bar.value, bar.low, bar.high, bar.theory.unwrap_or(bar.value)]).collect();
 
-    // On a wide page, a chart that would be taller than a screen continues in a second column.
-    let is_tall = chart.groups.len() * (chart.series.len() + 1) > MAX_ROWS_IN_ONE_COLUMN;
-    let has_short_names = chart.series.iter().all(|series| width(&series.name, SMALL_FONT) < canvas.width / 6.0);
-    let column_count = if canvas.is_wide() && has_short_names && is_tall && chart.series.len() > 1 { 2 } else { 1 };
+    let column_count = choose_column_count(canvas, chart);
     let column_width = (canvas.width - COLUMN_GAP * (column_count - 1) as f64) / column_count as f64;
     let blocks = group_into_blocks(chart, column_width);
 
     // The left margin holds the names and the right one holds the values. Both must also fit half of a tick label.
     let name_lines = blocks.iter().flat_map(|block| &block.rows).flat_map(|row| &row.name_lines);
     let min_margin = max_label_width(&horizontal_scale(&chart.y, Start::Zero, &values, column_width)) / 2.0;
-    let left_margin = name_lines.map(|line| width(line, SMALL_FONT) + 8.0).fold(min_margin, f64::max);
-    let value_widths = visible_bars.iter().map(|bar| width(&format_compact(bar.value, 3), SMALL_FONT) + 12.0);
+    let left_margin = name_lines.map(|line| width(line, SMALL_FONT) + NAME_GAP).fold(min_margin, f64::max);
+
+    let value_widths = visible_bars.iter().map(|bar| width(&value_label(bar), SMALL_FONT) + VALUE_PADDING);
     let right_margin = value_widths.fold(min_margin, f64::max);
     let scale = horizontal_scale(&chart.y, Start::Zero, &values, column_width - left_margin - right_margin);
 
     canvas.paragraph("axis", SMALL_FONT, &axis_title(&chart.y));
-    let top = canvas.height + 22.0; // leave space for the tick labels
-    for (index, column_blocks) in blocks.chunks(blocks.len().div_ceil(column_count).max(1)).enumerate() {
+    let top = canvas.height + TICK_LABELS_HEIGHT;
+    let blocks_per_column = blocks.len().div_ceil(column_count).max(1);
+    for (index, column_blocks) in blocks.chunks(blocks_per_column).enumerate() {
         let left = index as f64 * (column_width + COLUMN_GAP);
         let bottom = top + column_blocks.iter().map(Block::height).sum::<f64>();
         let frame = Frame { left: left + left_margin, right: left + column_width - right_margin, top, bottom };
@@ -55,6 +54,19 @@ pub(crate) fn draw(canvas: &mut Canvas, chart: &Bars) -> usize {
         is_drawable(bar.low) && is_drawable(bar.high) && can_show(bar.value) && bar.theory.is_none_or(can_show)
     };
     all_bars.iter().filter(|bar| !is_complete(bar)).count()
+}
+
+/// Returns 2 if the chart would be taller than a screen and fits in two columns, and otherwise 1.
+fn choose_column_count(canvas: &Canvas, chart: &Bars) -> usize {
+    let rows_per_group = chart.series.len() + 1; // including the heading
+    let is_tall = chart.groups.len() * rows_per_group > MAX_ROWS_IN_ONE_COLUMN;
+    let has_short_names = chart.series.iter().all(|series| width(&series.name, SMALL_FONT) < canvas.width / 6.0);
+    if canvas.is_wide() && has_short_names && is_tall && chart.series.len() > 1 { 2 } else { 1 }
+}
+
+fn value_label(bar: &Bar) -> String {
+    let significant_digits = 3;
+    format_compact(bar.value, significant_digits)
 }
 
 /// A heading and the bars below it.
@@ -106,17 +118,16 @@ fn describe_bar(bar: &Bar) -> String {
 }
 
 impl Block {
-    /// Returns the block's height, including the padding that [`Column::draw`] puts around the heading and below the
-    /// rows.
     fn height(&self) -> f64 {
-        let heading_height = self.heading_lines.len() as f64 * SMALL_FONT * LINE_SPACING + 6.0;
-        heading_height + self.rows.iter().map(Row::height).sum::<f64>() + 8.0
+        let heading_padding = PADDING_ABOVE_HEADING + PADDING_BELOW_HEADING;
+        let heading_height = self.heading_lines.len() as f64 * SMALL_FONT * LINE_SPACING + heading_padding;
+        heading_height + self.rows.iter().map(Row::height).sum::<f64>() + PADDING_BELOW_BLOCK
     }
 }
 
 impl Row {
     fn height(&self) -> f64 {
-        self.name_lines.len() as f64 * SMALL_FONT * LINE_SPACING + 2.0
+        self.name_lines.len() as f64 * SMALL_FONT * LINE_SPACING + ROW_PADDING
     }
 }
 
@@ -140,20 +151,20 @@ impl Column<'_> {
 
         let mut y = top;
         for block in blocks {
-            y += 4.0;
+            y += PADDING_ABOVE_HEADING;
             for line in &block.heading_lines {
                 y += SMALL_FONT * LINE_SPACING;
                 canvas.text("strong halo", (left, y - SMALL_FONT * BASELINE_OFFSET), Anchor::Start, line);
             }
-            y += 2.0;
+            y += PADDING_BELOW_HEADING;
 
             for row in &block.rows {
-                let name_position = (self.frame.left - 8.0, y + SMALL_FONT + 1.0);
+                let name_position = (self.frame.left - NAME_GAP, y + SMALL_FONT + 1.0);
                 canvas.small_text_lines("", name_position, Anchor::End, &row.name_lines);
                 self.draw_row(canvas, row, y + row.height() / 2.0);
                 y += row.height();
             }
-            y += 8.0;
+            y += PADDING_BELOW_BLOCK;
         }
     }
 
@@ -166,11 +177,13 @@ impl Column<'_> {
             return;
         };
 
-        // A logarithmic axis has no zero, so a bar's length would be meaningless. There, a thin line leads to a marker.
-        let to_x =
-            |value: f64| if self.scale.can_show(value) { self.frame.x(self.scale, value) } else { self.frame.left };
+        let to_x = |value: f64| {
+            if self.scale.can_show(value) { self.frame.x(self.scale, value) } else { self.frame.left }
+        };
         let origin_x = self.frame.x(self.scale, self.scale.bar_origin());
         let end_x = to_x(bar.value);
+
+        // A logarithmic axis has no zero, so a bar's length would be meaningless. There, a thin line leads to a marker.
         if self.scale.log {
             canvas.line(&format!("whisker {}", hue_class(row.hue)), (origin_x, y), (end_x, y));
         } else {
@@ -180,24 +193,28 @@ impl Column<'_> {
         }
 
         // The label follows the bar. It moves further right to avoid the interval and the line of the expected value.
-        let label = format_compact(bar.value, 3);
-        let mut label_x = origin_x.max(end_x) + if self.scale.log { 9.0 } else { 5.0 };
+        let label = value_label(&bar);
+        let initial_gap = if self.scale.log { VALUE_GAP_AFTER_MARKER } else { VALUE_GAP };
+        let mut label_x = origin_x.max(end_x) + initial_gap;
+
         if is_drawable(bar.low) && is_drawable(bar.high) && bar.low != bar.high {
             let (low_x, high_x) = (to_x(bar.low), to_x(bar.high));
             let caps = [low_x, high_x].map(|x| format!("M{} {}v6", format_px(x), format_px(y - 3.0)));
             let path = format!("M{} {}H{}{}", format_px(low_x), format_px(y), format_px(high_x), caps.concat());
             canvas.outlined_path("interval", &path);
-            label_x = label_x.max(low_x.max(high_x) + 5.0);
+            label_x = label_x.max(low_x.max(high_x) + VALUE_GAP);
         }
-        if let Some(theory_x) = bar.theory.filter(|theory| self.scale.can_show(*theory)).map(to_x) {
-            canvas.outlined_path("theory", &format!("M{} {}v14", format_px(theory_x), format_px(y - 7.0)));
-            if (label_x - 4.0..label_x + width(&label, SMALL_FONT) + 3.0).contains(&theory_x) {
-                label_x = theory_x + 5.0;
+
+        if let Some(expected_x) = bar.theory.filter(|theory| self.scale.can_show(*theory)).map(to_x) {
+            canvas.outlined_path("theory", &format!("M{} {}v14", format_px(expected_x), format_px(y - 7.0)));
+            let label_extent = label_x - 4.0..label_x + width(&label, SMALL_FONT) + 3.0;
+            if label_extent.contains(&expected_x) {
+                label_x = expected_x + VALUE_GAP;
             }
         }
 
         if self.scale.log {
-            draw_marker(canvas, row.hue, (end_x, y), 1.0, &row.tooltip);
+            draw_marker(canvas, row.hue, (end_x, y), NORMAL_MARKER_SIZE, &row.tooltip);
         }
         canvas.text("halo", (label_x, text_y), Anchor::Start, &label);
     }
@@ -214,3 +231,14 @@ const MAX_NAME_SHARE: f64 = 0.4;
 
 const BAR_HEIGHT: f64 = 12.0;
 const COLUMN_GAP: f64 = 28.0;
+const TICK_LABELS_HEIGHT: f64 = 22.0;
+const PADDING_ABOVE_HEADING: f64 = 4.0;
+const PADDING_BELOW_HEADING: f64 = 2.0;
+const PADDING_BELOW_BLOCK: f64 = 8.0;
+const ROW_PADDING: f64 = 2.0;
+
+// The horizontal space between a bar and its name or value.
+const NAME_GAP: f64 = 8.0;
+const VALUE_GAP: f64 = 5.0;
+const VALUE_GAP_AFTER_MARKER: f64 = 9.0;
+const VALUE_PADDING: f64 = 12.0;

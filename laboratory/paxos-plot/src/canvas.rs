@@ -29,7 +29,7 @@ impl Canvas {
 
     /// Returns whether the canvas is meant for a full page and not for a phone.
     pub(crate) fn is_wide(&self) -> bool {
-        self.width > 500.0
+        self.width > MAX_PHONE_WIDTH
     }
 
     pub(crate) fn line(&mut self, class: &str, (x1, y1): (f64, f64), (x2, y2): (f64, f64)) {
@@ -62,8 +62,9 @@ impl Canvas {
             Anchor::Middle => "middle",
             Anchor::End => "end",
         };
-        self.elements
-            .push(html! { text class=(class) x=(format_px(x)) y=(format_px(y)) text-anchor=(anchor) { (text) } });
+
+        let element = html! { text class=(class) x=(format_px(x)) y=(format_px(y)) text-anchor=(anchor) { (text) } };
+        self.elements.push(element);
     }
 
     /// Writes several lines of small text, with the first baseline at `y`.
@@ -102,6 +103,8 @@ pub(crate) fn format_px(length: f64) -> String {
     let text = text.strip_suffix(".0").unwrap_or(&text);
     if text == "-0" { "0".to_owned() } else { text.to_owned() }
 }
+
+const MAX_PHONE_WIDTH: f64 = 500.0;
 
 /// The text shown in a chart that has no values.
 pub(crate) const NO_DATA_MESSAGE: &str = "No value to show";

@@ -1,11 +1,12 @@
-//! Draws line charts, with their intervals, markers, events and legend. All lengths are in pixels.
+//! Draws line charts, with their intervals, markers, events and legend. A *trace* is a curve converted to canvas
+//! coordinates. All lengths are in pixels.
 
 use crate::{
     Curve, Curves, Line, Point,
     canvas::{Anchor, Canvas, NO_DATA_MESSAGE, SMALL_FONT, format_px},
     frame::{Frame, axis_title, horizontal_scale, max_label_width, vertical_scale},
-    labels::{Trace, draw_curve_names, draw_event_labels},
-    legend::{draw_legend, draw_marker, hue_class},
+    labels::{Interval, Trace, draw_curve_names, draw_event_labels},
+    legend::{NORMAL_MARKER_SIZE, draw_legend, draw_marker, hue_class},
     number::{format_interval, format_plain, is_drawable},
     scale::{Scale, Start},
 };
@@ -16,25 +17,18 @@ pub(crate) fn draw(canvas: &mut Canvas, chart: &Curves) -> usize {
     let points: Vec<&Point> = chart.curves.iter().flat_map(|curve| &curve.points).collect();
     let (visible_points, omitted_points): (Vec<&Point>, Vec<&Point>) =
         points.into_iter().partition(|point| can_show(chart.x.log, point.x) && can_show(chart.y.log, point.y));
+
     let x_values: Vec<f64> =
         visible_points.iter().map(|point| point.x).chain(chart.marks.iter().map(|mark| mark.x)).collect();
     let y_values: Vec<f64> = visible_points.iter().flat_map(|point| [point.y, point.low, point.high]).collect();
 
-    // Lay out the frame. Its margins must fit the y axis's labels, and the half of an x label that may overhang it.
     canvas.paragraph("axis", SMALL_FONT, &axis_title(&chart.y));
-    let height = if canvas.is_wide() { 320.0 } else { 260.0 };
-    let y_scale = vertical_scale(&chart.y, Start::NearData, &y_values, height);
-    let overhang = max_label_width(&horizontal_scale(&chart.x, Start::NearData, &x_values, canvas.width)) / 2.0;
-    let left = overhang.max(max_label_width(&y_scale) + 8.0);
-    let right = canvas.width - overhang.max(6.0);
-    let x_scale = horizontal_scale(&chart.x, Start::NearData, &x_values, right - left);
-    let top = canvas.height + 8.0;
-    let mut plot = Plot { frame: Frame { left, right, top, bottom: top + height }, x_scale, y_scale };
+    let mut plot = Plot::new(canvas, chart, &x_values, &y_values);
 
     // Label the events, and move the frame down to make space for their labels.
     let marks = chart.marks.iter().filter(|mark| plot.x_scale.can_show(mark.x));
     let events: Vec<_> = marks.map(|mark| (plot.frame.x(&plot.x_scale, mark.x), mark.text.as_str())).collect();
-    let labels_height = draw_event_labels(canvas, top, &events);
+    let labels_height = draw_event_labels(canvas, plot.frame.top, &events);
     plot.frame.top += labels_height;
     plot.frame.bottom += labels_height;
 
@@ -64,6 +58,7 @@ pub(crate) fn draw(canvas: &mut Canvas, chart: &Curves) -> usize {
         let centre = ((plot.frame.left + plot.frame.right) / 2.0, (plot.frame.top + plot.frame.bottom) / 2.0);
         canvas.text("axis", centre, Anchor::Middle, NO_DATA_MESSAGE);
     }
+
     draw_legend(canvas, &chart.curves);
     if cover_counts.iter().any(|count| *count > 0) {
         canvas.paragraph("note", SMALL_FONT, "Where lines coincide, the line behind is drawn wider.");
@@ -74,11 +69,16 @@ pub(crate) fn draw(canvas: &mut Canvas, chart: &Curves) -> usize {
 
 /// For each trace, counts the later traces that would hide it. The dashed lines of computed values are ignored.
 fn count_covering_traces(traces: &[Trace<'_>]) -> Vec<usize> {
-    let is_covered_by = |trace: &Trace<'_>, later: &Trace<'_>| {
-        ![trace.curve.line, later.curve.line].contains(&Line::Theory) && trace.coincides_with(later)
-    };
-    let cover_count = |(index, trace)| traces[index + 1..].iter().filter(|later| is_covered_by(trace, later)).count();
-    traces.iter().enumerate().map(cover_count).collect()
+    let is_measured = |trace: &Trace<'_>| trace.curve.line != Line::Theory;
+    let is_covered_by =
+        |trace: &Trace<'_>, later: &Trace<'_>| is_measured(trace) && is_measured(later) && trace.coincides_with(later);
+
+    let mut counts = Vec::new();
+    for (index, trace) in traces.iter().enumerate() {
+        let later_traces = &traces[index + 1..];
+        counts.push(later_traces.iter().filter(|later| is_covered_by(trace, later)).count());
+    }
+    counts
 }
 
 /// The plot area and the scales that map values into it.
@@ -89,6 +89,22 @@ struct Plot {
 }
 
 impl Plot {
+    /// Lays out the plot area below the canvas's existing content.
+    fn new(canvas: &Canvas, chart: &Curves, x_values: &[f64], y_values: &[f64]) -> Self {
+        let height = if canvas.is_wide() { PAGE_PLOT_HEIGHT } else { PHONE_PLOT_HEIGHT };
+        let y_scale = vertical_scale(&chart.y, Start::NearData, y_values, height);
+
+        // The margins must fit the y axis's labels, and the half of an x label that may overhang the frame.
+        let full_width_scale = horizontal_scale(&chart.x, Start::NearData, x_values, canvas.width);
+        let overhang = max_label_width(&full_width_scale) / 2.0;
+        let left = overhang.max(max_label_width(&y_scale) + Y_LABEL_GAP);
+        let right = canvas.width - overhang.max(MIN_RIGHT_MARGIN);
+        let x_scale = horizontal_scale(&chart.x, Start::NearData, x_values, right - left);
+
+        let top = canvas.height + TOP_MARGIN;
+        Self { frame: Frame { left, right, top, bottom: top + height }, x_scale, y_scale }
+    }
+
     /// Converts a curve to canvas coordinates. Also returns how many of its visible points have an interval that can't
     /// be drawn.
     fn trace<'a>(&self, curve: &'a Curve) -> (Trace<'a>, usize) {
@@ -105,35 +121,37 @@ impl Plot {
         (Trace { curve, positions, intervals }, omitted_intervals)
     }
 
-    /// Returns the canvas coordinates `(x, low, high)` of a point's interval, if it can be drawn. On a logarithmic
-    /// axis, a lower bound that isn't positive is drawn at the bottom of the frame.
-    fn place_interval(&self, x: f64, point: &Point) -> Option<(f64, f64, f64)> {
+    /// Converts a point's interval to canvas coordinates, if it can be drawn. On a logarithmic axis, a lower bound that
+    /// isn't positive is drawn at the bottom of the frame.
+    fn place_interval(&self, x: f64, point: &Point) -> Option<Interval> {
         if !is_drawable(point.low) || !self.y_scale.can_show(point.high) {
             return None;
         }
+
         let low =
             if self.y_scale.can_show(point.low) { self.frame.y(&self.y_scale, point.low) } else { self.frame.bottom };
-        Some((x, low, self.frame.y(&self.y_scale, point.high)))
+        Some(Interval { x, low, high: self.frame.y(&self.y_scale, point.high) })
     }
 
     /// Draws a curve's intervals as error bars, or as a shaded band if its points are too dense or it has steps.
     fn draw_intervals(&self, canvas: &mut Canvas, Trace { curve, intervals, .. }: &Trace<'_>) {
-        if intervals.iter().all(|(_, low, high)| low == high) {
+        if intervals.iter().all(|interval| interval.low == interval.high) {
             return;
         }
 
-        let colour = hue_class(curve.hue);
+        let colour_class = hue_class(curve.hue);
         if self.has_separate_points(curve) {
-            for (x, low, high) in intervals.iter().filter(|(_, low, high)| low != high) {
+            for Interval { x, low, high } in intervals.iter().filter(|interval| interval.low != interval.high) {
                 let caps = [low, high].map(|y| format!("M{} {}h6", format_px(x - 3.0), format_px(*y)));
                 let stem = format!("M{} {}V{}", format_px(*x), format_px(*low), format_px(*high));
-                canvas.path(&format!("whisker {colour}"), &format!("{stem}{}", caps.concat()), "");
+                canvas.path(&format!("whisker {colour_class}"), &format!("{stem}{}", caps.concat()), "");
             }
         } else {
-            let upper_edge = intervals.iter().map(|(x, _, high)| (*x, *high));
-            let lower_edge = intervals.iter().rev().map(|(x, low, _)| (*x, *low));
-            let outline = path_through(upper_edge.chain(lower_edge).map(Some), false);
-            canvas.path(&format!("band {colour}"), &outline, "");
+            let upper_edge = intervals.iter().map(|interval| (interval.x, interval.high));
+            let lower_edge = intervals.iter().rev().map(|interval| (interval.x, interval.low));
+            let has_steps = false;
+            let outline = path_through(upper_edge.chain(lower_edge).map(Some), has_steps);
+            canvas.path(&format!("band {colour_class}"), &outline, "");
         }
     }
 
@@ -149,16 +167,17 @@ impl Plot {
         if curve.line == Line::Theory {
             return;
         }
+
         let marks_every_point = curve.line == Line::Measured && self.has_separate_points(curve);
-        let spacing = (self.frame.right - self.frame.left) / 4.0;
-        let size = 1.0 + 0.4 * cover_count.min(MAX_WIDENING_STEPS) as f64;
+        let marker_spacing = (self.frame.right - self.frame.left) / 4.0;
+        let size = NORMAL_MARKER_SIZE + MARKER_GROWTH_PER_STEP * cover_count.min(MAX_WIDENING_STEPS) as f64;
 
         // Stagger the first marker by hue, so that curves that coincide have their markers in different places.
-        let mut next_marker_x = self.frame.left + spacing * f64::from(curve.hue % 10) / 10.0;
+        let mut next_marker_x = self.frame.left + marker_spacing * f64::from(curve.hue % 10) / 10.0;
         for (position, point) in positions.iter().zip(&curve.points) {
             let Some((x, y)) = *position else { continue };
             if marks_every_point || x >= next_marker_x {
-                next_marker_x = x + spacing;
+                next_marker_x = x + marker_spacing;
                 draw_marker(canvas, curve.hue, (x, y), size, &tooltip(curve, point, chart));
             }
         }
@@ -167,7 +186,8 @@ impl Plot {
     /// Returns whether each point of `curve` can be drawn on its own, which takes enough space and a line without
     /// steps.
     fn has_separate_points(&self, curve: &Curve) -> bool {
-        curve.line != Line::Steps && curve.points.len() as f64 * MIN_POINT_SPACING <= self.frame.right - self.frame.left
+        let needed_width = curve.points.len() as f64 * MIN_POINT_SPACING;
+        curve.line != Line::Steps && needed_width <= self.frame.right - self.frame.left
     }
 }
 
@@ -181,7 +201,8 @@ fn draw_line(canvas: &mut Canvas, Trace { curve, positions, .. }: &Trace<'_>, co
 
 /// Returns the text that appears when the pointer hovers over a point.
 fn tooltip(curve: &Curve, point: &Point, chart: &Curves) -> String {
-    let (x, y) = (format_plain(point.x), format_plain(point.y));
+    let x = format_plain(point.x);
+    let y = format_plain(point.y);
     let interval = format_interval(point.low, point.high);
     format!("{}\n{}: {x}\n{}: {y}{interval}", curve.name, axis_title(&chart.x), axis_title(&chart.y))
 }
@@ -192,6 +213,7 @@ fn path_through(positions: impl Iterator<Item = Option<(f64, f64)>>, has_steps: 
     let mut path = String::new();
     let mut previous: Option<(f64, f64)> = None;
     let mut positions = positions.peekable();
+
     while let Some(position) = positions.next() {
         let Some((x, y)) = position else {
             previous = None;
@@ -219,3 +241,10 @@ const MAX_WIDENING_STEPS: usize = 3;
 
 /// The average width that each point needs in order to get its own marker and error bar.
 const MIN_POINT_SPACING: f64 = 12.0;
+
+const MARKER_GROWTH_PER_STEP: f64 = 0.4;
+const PAGE_PLOT_HEIGHT: f64 = 320.0;
+const PHONE_PLOT_HEIGHT: f64 = 260.0;
+const TOP_MARGIN: f64 = 8.0;
+const MIN_RIGHT_MARGIN: f64 = 6.0;
+const Y_LABEL_GAP: f64 = 8.0;

@@ -15,37 +15,44 @@ impl Figure {
 
 /// Returns a table for each curve, followed by a table of the chart's events if it has any.
 fn curve_tables(chart: &Curves) -> Vec<Table> {
-    let curve_table = |curve: &Curve| {
-        let stride = curve.points.len().div_ceil(MAX_TABLE_POINTS).max(1);
-        let last_index = curve.points.len().saturating_sub(1);
-        let sample = curve.points.iter().enumerate().filter(|(index, _)| index % stride == 0 || *index == last_index);
-        let caption = match stride {
-            1 => curve.name.clone(),
-            _ => format!("{}: one in every {stride} of its {} points, plus the last", curve.name, curve.points.len()),
-        };
-
-        // The two columns for the bounds appear only if some point has an interval.
-        let has_intervals = curve.points.iter().any(|point| point.low != point.high);
-        let column_count = if has_intervals { 4 } else { 2 };
-        let headings = [axis_title(&chart.x), axis_title(&chart.y), "lower bound".to_owned(), "upper bound".to_owned()];
-        let rows = sample
-            .map(|(_, point)| [point.x, point.y, point.low, point.high].map(format_plain)[..column_count].to_vec())
-            .collect();
-        Table { caption, head: headings[..column_count].to_vec(), rows }
-    };
-    let mut tables: Vec<Table> = chart.curves.iter().map(curve_table).collect();
+    let mut tables: Vec<Table> = chart.curves.iter().map(|curve| points_table(chart, curve)).collect();
 
     if !chart.marks.is_empty() {
-        let head = vec![axis_title(&chart.x), "event".to_owned()];
+        let headings = vec![axis_title(&chart.x), "event".to_owned()];
         let rows = chart.marks.iter().map(|mark| vec![format_plain(mark.x), mark.text.clone()]).collect();
-        tables.push(Table { caption: "Events".to_owned(), head, rows });
+        tables.push(Table { caption: "Events".to_owned(), head: headings, rows });
     }
     tables
 }
 
+/// Lists a curve's points, or an evenly spaced sample of them if there are too many.
+fn points_table(chart: &Curves, curve: &Curve) -> Table {
+    let stride = curve.points.len().div_ceil(MAX_TABLE_POINTS).max(1);
+    let caption = match stride {
+        1 => curve.name.clone(),
+        _ => format!("{}: one in every {stride} of its {} points, plus the last", curve.name, curve.points.len()),
+    };
+
+    // The two columns for the bounds appear only if some point has an interval.
+    let has_intervals = curve.points.iter().any(|point| point.low != point.high);
+    let column_count = if has_intervals { 4 } else { 2 };
+    let headings = [axis_title(&chart.x), axis_title(&chart.y), "lower bound".to_owned(), "upper bound".to_owned()];
+
+    let last_index = curve.points.len().saturating_sub(1);
+    let mut rows = Vec::new();
+    for (index, point) in curve.points.iter().enumerate() {
+        if index % stride == 0 || index == last_index {
+            let cells = [point.x, point.y, point.low, point.high].map(format_plain);
+            rows.push(cells[..column_count].to_vec());
+        }
+    }
+
+    Table { caption, head: headings[..column_count].to_vec(), rows }
+}
+
 /// Returns a table with a row for each combination of group and series.
 fn bar_table(chart: &Bars) -> Table {
-    let head =
+    let headings =
         ["", "series", &axis_title(&chart.y), "lower bound", "upper bound", "expected"].map(str::to_owned).to_vec();
 
     let mut rows = Vec::new();
@@ -56,12 +63,13 @@ fn bar_table(chart: &Bars) -> Table {
                     let expected = bar.theory.map(format_plain).unwrap_or_default();
                     [format_plain(bar.value), format_plain(bar.low), format_plain(bar.high), expected]
                 }
+                // The run failed a validity check (it is *void*) or never took place.
                 None => ["void, or not run", "", "", ""].map(str::to_owned),
             };
             rows.push([group.clone(), series.name.clone()].into_iter().chain(numbers).collect());
         }
     }
-    Table { caption: String::new(), head, rows }
+    Table { caption: String::new(), head: headings, rows }
 }
 
 /// The maximum number of points in a curve's table, not counting the curve's last point.

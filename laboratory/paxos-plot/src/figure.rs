@@ -1,4 +1,5 @@
-//! The data types that describe a figure: its text, its axes, and its curves or bars. Other modules draw them.
+//! The data types that describe a figure (its text, its axes, and its curves or bars), and how they are read from a
+//! saved report. Other modules draw them.
 
 use serde::{Deserialize, Deserializer, Serialize};
 
@@ -230,6 +231,8 @@ impl From<StoredChart> for Chart {
             hue,
             bars: cells.into_iter().flatten().map(|cell| cell.map(exact_bar)).collect(),
         });
-        Self::Bars(Bars { y: Axis::new(&y.label, &unit, false), groups, series: series.collect() })
+
+        let is_logarithmic = false;
+        Self::Bars(Bars { y: Axis::new(&y.label, &unit, is_logarithmic), groups, series: series.collect() })
     }
 }

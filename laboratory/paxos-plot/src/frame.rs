@@ -38,7 +38,8 @@ impl Frame {
         for (value, label) in &scale.ticks {
             let y = self.y(scale, *value);
             canvas.line("grid", (self.left, y), (self.right, y));
-            canvas.text("tick", (self.left - 7.0, y + SMALL_FONT * BASELINE_OFFSET), Anchor::End, label);
+            let label_position = (self.left - Y_LABEL_GAP, y + SMALL_FONT * BASELINE_OFFSET);
+            canvas.text("tick", label_position, Anchor::End, label);
         }
     }
 
@@ -52,12 +53,12 @@ impl Frame {
 
         for (value, label) in &scale.ticks {
             let x = self.x(scale, *value);
-            canvas.line("grid", (x, self.top), (x, self.bottom + 4.0));
-            canvas.text("tick", (x, self.bottom + 17.0), Anchor::Middle, label);
+            canvas.line("grid", (x, self.top), (x, self.bottom + X_TICK_LENGTH));
+            canvas.text("tick", (x, self.bottom + X_LABEL_BASELINE), Anchor::Middle, label);
         }
         canvas.line("base", (self.left, self.bottom), (self.right, self.bottom));
 
-        canvas.height = self.bottom + 20.0; // just below the tick labels
+        canvas.height = self.bottom + X_LABELS_HEIGHT;
         canvas.wrapped_text("axis", SMALL_FONT, &axis_title(axis), (self.right, Anchor::End), self.right);
     }
 }
@@ -73,8 +74,9 @@ pub(crate) fn axis_title(axis: &Axis) -> String {
 pub(crate) fn vertical_scale(axis: &Axis, start: Start, values: &[f64], height: f64) -> Scale {
     Scale::new(axis, start, values, |scale| {
         let offsets: Vec<f64> = scale.ticks.iter().map(|(value, _)| scale.normalise(*value) * height).collect();
-        offsets.len() as f64 * MIN_HEIGHT_PER_TICK <= height
-            && offsets.windows(2).all(|pair| pair[1] - pair[0] >= MIN_VERTICAL_TICK_GAP)
+        let all_fit = offsets.len() as f64 * MIN_HEIGHT_PER_TICK <= height;
+        let are_far_enough_apart = offsets.windows(2).all(|pair| pair[1] - pair[0] >= MIN_VERTICAL_TICK_GAP);
+        all_fit && are_far_enough_apart
     })
 }
 
@@ -82,11 +84,10 @@ pub(crate) fn vertical_scale(axis: &Axis, start: Start, values: &[f64], height: 
 /// least one font size apart.
 pub(crate) fn horizontal_scale(axis: &Axis, start: Start, values: &[f64], axis_width: f64) -> Scale {
     Scale::new(axis, start, values, |scale| {
-        let labels: Vec<(f64, f64)> = scale
-            .ticks
-            .iter()
-            .map(|(value, label)| (scale.normalise(*value) * axis_width, width(label, SMALL_FONT)))
-            .collect();
+        let centre_and_width =
+            |(value, label): &(f64, String)| (scale.normalise(*value) * axis_width, width(label, SMALL_FONT));
+        let labels: Vec<_> = scale.ticks.iter().map(centre_and_width).collect();
+
         labels.windows(2).all(|pair| {
             let (left_centre, left_width) = pair[0];
             let (right_centre, right_width) = pair[1];
@@ -105,3 +106,10 @@ const MIN_HEIGHT_PER_TICK: f64 = 30.0;
 
 /// The minimum distance between any two ticks of a vertical axis. On a logarithmic scale, they aren't evenly spaced.
 const MIN_VERTICAL_TICK_GAP: f64 = SMALL_FONT * 1.4;
+
+const Y_LABEL_GAP: f64 = 7.0;
+
+// Distances below the horizontal axis.
+const X_TICK_LENGTH: f64 = 4.0;
+const X_LABEL_BASELINE: f64 = 17.0;
+const X_LABELS_HEIGHT: f64 = 20.0;

@@ -44,6 +44,7 @@ fn render_contents(sections: &[Section]) -> Markup {
     let entry = |Section { name, heading, figures, .. }: &Section| {
         html! { li { (link(name, heading)) @if !figures.is_empty() { (figure_list(figures)) } } }
     };
+
     html! { nav aria-label="Contents" { ul { @for section in sections { (entry(section)) } } } }
 }
 
@@ -90,12 +91,22 @@ fn render_table(table: &Table) -> Markup {
         div class="scroll" tabindex="0" {
             table {
                 @if !table.caption.is_empty() { caption { (table.caption) } }
-                thead { tr { @for (column, cell) in table.head.iter().enumerate() {
-                    th scope="col" class=[column_class(column)] { (cell) }
-                } } }
-                tbody { @for row in &table.rows { tr { @for (column, cell) in row.iter().enumerate() {
-                    td class=[verdict_class(cell).or(column_class(column))] { (cell) }
-                } } } }
+                thead {
+                    tr {
+                        @for (column, cell) in table.head.iter().enumerate() {
+                            th scope="col" class=[column_class(column)] { (cell) }
+                        }
+                    }
+                }
+                tbody {
+                    @for row in &table.rows {
+                        tr {
+                            @for (column, cell) in row.iter().enumerate() {
+                                td class=[verdict_class(cell).or(column_class(column))] { (cell) }
+                            }
+                        }
+                    }
+                }
             }
         }
     }
@@ -106,9 +117,11 @@ fn render_table(table: &Table) -> Markup {
 fn is_numeric_column(table: &Table, column: usize) -> bool {
     let cells = table.rows.iter().filter_map(|row| row.get(column));
     let mut cells = cells.filter(|cell| !cell.is_empty() && verdict_class(cell).is_none()).peekable();
+
     let is_number = |cell: &String| {
         let first_char = cell.trim_start_matches(|sign| "-−+<>≤≥~ ".contains(sign)).chars().next();
-        first_char.is_some_and(|c| c.is_ascii_digit()) && cell.split_whitespace().count() < MIN_SENTENCE_WORDS
+        let starts_with_digit = first_char.is_some_and(|character| character.is_ascii_digit());
+        starts_with_digit && cell.split_whitespace().count() < MIN_SENTENCE_WORDS
     };
     cells.peek().is_some() && cells.all(is_number)
 }
@@ -116,13 +129,15 @@ fn is_numeric_column(table: &Table, column: usize) -> bool {
 /// A cell with at least this many words is treated as a sentence.
 const MIN_SENTENCE_WORDS: usize = 6;
 
-/// Returns the CSS class that colours a cell's verdict: `yes`, `no` or `void`. A `yes` or `no` counts only if no other
-/// word follows it directly, so "no, 3 lost" is a verdict but "no disk" isn't.
+/// Returns the CSS class that colours a cell's verdict: `yes`, `no` or `void` (an invalid run). A `yes` or `no` counts
+/// only if no other word follows it directly, so "no, 3 lost" is a verdict but "no disk" isn't.
 fn verdict_class(cell: &str) -> Option<&'static str> {
-    let (first_word, rest) = cell.split_at(cell.find(|c: char| !c.is_alphanumeric()).unwrap_or(cell.len()));
-    let is_followed_by_word = rest.trim_start().starts_with(char::is_alphanumeric);
+    let first_word_len = cell.find(|character: char| !character.is_alphanumeric()).unwrap_or(cell.len());
+    let (first_word, rest) = cell.split_at(first_word_len);
     let verdict = ["yes", "no", "void"].into_iter().find(|verdict| first_word.eq_ignore_ascii_case(verdict))?;
-    (verdict == "void" || !is_followed_by_word).then_some(verdict)
+
+    let is_followed_by_word = rest.trim_start().starts_with(char::is_alphanumeric);
+    if verdict == "void" || !is_followed_by_word { Some(verdict) } else { None }
 }
 
 /// Converts a name to an HTML `id`, which must not contain spaces.

@@ -1,6 +1,7 @@
 //! Places the labels of a line chart: event labels above the plot area, and each curve's name beside the curve.
 //!
-//! Labels never overlap each other, and a name never covers a curve. All lengths are in pixels.
+//! Labels never overlap each other, and a name never covers a curve. This file also defines [`Trace`], a curve in
+//! canvas coordinates, and the geometry for finding overlaps. All lengths are in pixels.
 
 use crate::{
     Curve, Line,
@@ -25,23 +26,14 @@ struct EventLabel {
 /// Draws the labels of `events`, which are pairs of a horizontal position and a text, starting at `top`. Returns the
 /// height that they occupy, by which the caller must move the plot area down.
 pub(crate) fn draw_event_labels(canvas: &mut Canvas, top: f64, events: &[(f64, &str)]) -> f64 {
-    // A label goes to the right of its line if there is enough space, and otherwise to the left.
-    let new_label = |(x, text): &(f64, &str)| {
-        let space_on_right = canvas.width - x - EVENT_LABEL_GAP;
-        let is_right_of_line = space_on_right >= MIN_SPACE_FOR_EVENT_LABEL;
-        let space = if is_right_of_line { space_on_right } else { *x };
-        let lines = wrap(text, SMALL_FONT, space.min(MAX_EVENT_LABEL_WIDTH));
-        let label_width = lines.iter().map(|line| width(line, SMALL_FONT)).fold(0.0, f64::max);
-        let left = if is_right_of_line { x + EVENT_LABEL_GAP } else { x - EVENT_LABEL_GAP - label_width };
-        EventLabel { x: *x, is_right_of_line, left, right: left + label_width, bottom_offset: 0.0, lines }
-    };
-    let (mut right_labels, mut left_labels): (Vec<_>, Vec<_>) =
-        events.iter().map(new_label).partition(|label| label.is_right_of_line);
+    let labels = events.iter().map(|(x, text)| EventLabel::new(*x, text, canvas.width));
+    let (mut right_labels, mut left_labels): (Vec<_>, Vec<_>) = labels.partition(|label| label.is_right_of_line);
 
     // Stack each label on top of those that it would overlap. Placing the labels nearest the edge first ensures that no
     // line crosses a label that points the same way as its own.
     right_labels.sort_by(|a, b| b.x.total_cmp(&a.x));
     left_labels.sort_by(|a, b| a.x.total_cmp(&b.x));
+
     let mut placed_labels: Vec<EventLabel> = Vec::new();
     for mut label in right_labels.into_iter().chain(left_labels) {
         let (start, end) = label.horizontal_extent();
@@ -58,6 +50,7 @@ pub(crate) fn draw_event_labels(canvas: &mut Canvas, top: f64, events: &[(f64, &
     for label in &placed_labels {
         canvas.line("event", (label.x, plot_top - label.top_offset()), (label.x, plot_top));
     }
+
     for label in &placed_labels {
         let position = (label.left, plot_top - label.top_offset() + SMALL_FONT);
         canvas.small_text_lines("halo", position, Anchor::Start, &label.lines);
@@ -66,6 +59,18 @@ pub(crate) fn draw_event_labels(canvas: &mut Canvas, top: f64, events: &[(f64, &
 }
 
 impl EventLabel {
+    /// Places a label to the right of the line at `x` if there is enough space, and otherwise to the left.
+    fn new(x: f64, text: &str, canvas_width: f64) -> Self {
+        let space_on_right = canvas_width - x - EVENT_LABEL_GAP;
+        let is_right_of_line = space_on_right >= MIN_SPACE_FOR_EVENT_LABEL;
+        let space = if is_right_of_line { space_on_right } else { x };
+
+        let lines = wrap(text, SMALL_FONT, space.min(MAX_EVENT_LABEL_WIDTH));
+        let label_width = lines.iter().map(|line| width(line, SMALL_FONT)).fold(0.0, f64::max);
+        let left = if is_right_of_line { x + EVENT_LABEL_GAP } else { x - EVENT_LABEL_GAP - label_width };
+        Self { x, is_right_of_line, left, right: left + label_width, bottom_offset: 0.0, lines }
+    }
+
     /// Returns the horizontal range that the label and its line occupy, with a small margin.
     fn horizontal_extent(&self) -> (f64, f64) {
         (self.x.min(self.left) - 2.0, self.x.max(self.right) + 2.0)
@@ -82,8 +87,15 @@ pub(crate) struct Trace<'a> {
     pub(crate) curve: &'a Curve,
     /// The position of each point, or `None` if the point can't be drawn.
     pub(crate) positions: Vec<Option<(f64, f64)>>,
-    /// The coordinates `(x, low, high)` of each interval that can be drawn.
-    pub(crate) intervals: Vec<(f64, f64, f64)>,
+    /// The intervals that can be drawn.
+    pub(crate) intervals: Vec<Interval>,
+}
+
+/// A point's interval in canvas coordinates.
+pub(crate) struct Interval {
+    pub(crate) x: f64,
+    pub(crate) low: f64,
+    pub(crate) high: f64,
 }
 
 impl Trace<'_> {
@@ -92,7 +104,7 @@ impl Trace<'_> {
     pub(crate) fn coincides_with(&self, other: &Self) -> bool {
         let other_segments = other.segments();
         let is_hidden = |(x, y): &&(f64, f64)| {
-            let surroundings = Frame { left: x - 1.5, right: x + 1.5, top: y - 1.5, bottom: y + 1.5 };
+            let surroundings = Frame { left: *x, right: *x, top: *y, bottom: *y }.padded(COINCIDENCE_DISTANCE);
             other_segments.iter().any(|segment| surroundings.is_crossed_by(segment))
         };
 
@@ -106,6 +118,7 @@ impl Trace<'_> {
         let mut segments: Vec<Segment> = self.positions.iter().flatten().map(|point| [*point, *point]).collect();
         for pair in self.positions.windows(2) {
             let [Some(from @ (_, from_y)), Some(to @ (to_x, _))] = [pair[0], pair[1]] else { continue };
+            // A step has a horizontal and a vertical segment. In a straight line, the first of the two is empty.
             let corner = if self.curve.line == Line::Steps { (to_x, from_y) } else { from };
             segments.extend([[from, corner], [corner, to]]);
         }
@@ -123,7 +136,7 @@ type Segment = [(f64, f64); 2];
 pub(crate) fn draw_curve_names(canvas: &mut Canvas, frame: &Frame, traces: &[Trace<'_>], event_xs: &[f64]) {
     // A name must not cover a line or an interval. Collect the segments of both, together with their hue.
     let to_obstacle = |trace: &Trace<'_>| {
-        let error_bars = trace.intervals.iter().map(|(x, low, high)| [(*x, *low), (*x, *high)]);
+        let error_bars = trace.intervals.iter().map(|Interval { x, low, high }| [(*x, *low), (*x, *high)]);
         (trace.curve.hue, trace.segments().into_iter().chain(error_bars).collect::<Vec<_>>())
     };
     let obstacles: Vec<_> = traces.iter().map(to_obstacle).collect();
@@ -166,15 +179,15 @@ pub(crate) fn draw_curve_names(canvas: &mut Canvas, frame: &Frame, traces: &[Tra
 /// the left.
 fn candidate_areas((x, y): (f64, f64), name_width: f64) -> [Frame; 6] {
     let area = |left: f64, top: f64| Frame { left, right: left + name_width, top, bottom: top + SMALL_FONT };
-    let above = y - 9.0 - SMALL_FONT;
-    let below = y + 9.0;
+    let above = y - NAME_VERTICAL_GAP - SMALL_FONT;
+    let below = y + NAME_VERTICAL_GAP;
     [
-        area(x + 10.0, y - SMALL_FONT / 2.0),
+        area(x + NAME_HORIZONTAL_GAP, y - SMALL_FONT / 2.0),
         area(x - name_width / 2.0, above),
         area(x - name_width, above),
         area(x, below),
         area(x - name_width / 2.0, below),
-        area(x - name_width - 10.0, y - SMALL_FONT / 2.0),
+        area(x - name_width - NAME_HORIZONTAL_GAP, y - SMALL_FONT / 2.0),
     ]
 }
 
@@ -206,8 +219,8 @@ impl Frame {
     fn is_crossed_by(&self, [(x1, y1), (x2, y2)]: &Segment) -> bool {
         // The remaining part of the segment, as fractions of its length.
         let (mut entry, mut exit) = (0.0, 1.0);
-        for (start, delta, low, high) in [(*x1, x2 - x1, self.left, self.right), (*y1, y2 - y1, self.top, self.bottom)]
-        {
+        let axes = [(*x1, x2 - x1, self.left, self.right), (*y1, y2 - y1, self.top, self.bottom)];
+        for (start, delta, low, high) in axes {
             if delta == 0.0 {
                 // The segment is parallel to these two sides, so it must lie between them.
                 if start < low || start > high {
@@ -216,7 +229,8 @@ impl Frame {
                 continue;
             }
 
-            let (at_low, at_high) = ((low - start) / delta, (high - start) / delta);
+            let at_low = (low - start) / delta;
+            let at_high = (high - start) / delta;
             entry = at_low.min(at_high).max(entry);
             exit = at_low.max(at_high).min(exit);
         }
@@ -236,6 +250,13 @@ const MAX_EVENT_LABEL_WIDTH: f64 = 200.0;
 const OWN_CURVE_CLEARANCE: f64 = 3.0;
 const OTHER_CURVE_CLEARANCE: f64 = 11.0;
 const LABEL_CLEARANCE: f64 = 4.0;
+
+// The distance between a point and a name beside, above or below it.
+const NAME_HORIZONTAL_GAP: f64 = 10.0;
+const NAME_VERTICAL_GAP: f64 = 9.0;
+
+/// A line hides a point if it passes within this distance.
+const COINCIDENCE_DISTANCE: f64 = 1.5;
 
 /// The maximum number of a curve's points to examine when placing its name or checking whether it is hidden.
 const MAX_SAMPLED_POINTS: usize = 24;

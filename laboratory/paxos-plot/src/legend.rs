@@ -11,12 +11,14 @@ use crate::{
 /// The number of distinct hues. Larger hues wrap around.
 pub(crate) const HUE_COUNT: usize = 10;
 
+pub(crate) const NORMAL_MARKER_SIZE: f64 = 1.0;
+
 /// Returns the CSS class that sets a hue's colour.
 pub(crate) fn hue_class(hue: u8) -> String {
     format!("h{}", usize::from(hue) % HUE_COUNT)
 }
 
-/// Draws a hue's marker centred on a point. A `size` of 1 is the normal size.
+/// Draws a hue's marker centred on a point, scaled by `size`.
 ///
 /// The first five hues have solid markers and the other five have hollow ones, so all ten differ even without colour.
 pub(crate) fn draw_marker(canvas: &mut Canvas, hue: u8, (x, y): (f64, f64), size: f64, tooltip: &str) {
@@ -44,7 +46,8 @@ pub(crate) fn draw_legend(canvas: &mut Canvas, curves: &[Curve]) {
 
     // With more than three curves, wrap long names so that at least two columns fit.
     let min_columns = if curves.len() > 3 { 2.0 } else { 1.0 };
-    let name_width = widest_name.min((canvas.width + COLUMN_GAP) / min_columns - SWATCH_WIDTH - COLUMN_GAP).ceil();
+    let max_name_width = (canvas.width + COLUMN_GAP) / min_columns - SWATCH_WIDTH - COLUMN_GAP;
+    let name_width = widest_name.min(max_name_width).ceil();
     let column_width = SWATCH_WIDTH + name_width + COLUMN_GAP;
 
     // Use as few rows as possible, and then as few columns as those rows need.
@@ -52,11 +55,12 @@ pub(crate) fn draw_legend(canvas: &mut Canvas, curves: &[Curve]) {
     let row_count = curves.len().div_ceil(max_columns);
     let column_count = curves.len().div_ceil(row_count);
 
-    canvas.height += 10.0;
+    canvas.height += TOP_MARGIN;
     for row in curves.chunks(column_count) {
         let mut line_count = 1;
         for (column, curve) in row.iter().enumerate() {
-            let (x, y) = (column as f64 * column_width, canvas.height + SMALL_FONT * 0.7);
+            let x = column as f64 * column_width;
+            let y = canvas.height + SMALL_FONT * 0.7;
             draw_swatch(canvas, curve, (x, y));
 
             let name_lines = wrap(&curve.name, SMALL_FONT, name_width);
@@ -64,16 +68,16 @@ pub(crate) fn draw_legend(canvas: &mut Canvas, curves: &[Curve]) {
             canvas.small_text_lines("", name_position, Anchor::Start, &name_lines);
             line_count = line_count.max(name_lines.len());
         }
-        canvas.height += line_count as f64 * SMALL_FONT * LINE_SPACING + 4.0;
+        canvas.height += line_count as f64 * SMALL_FONT * LINE_SPACING + ROW_GAP;
     }
 }
 
-/// Draws the short line and marker that show a curve's style in the legend.
+/// Draws a *swatch*, the short line and marker that show a curve's style in the legend.
 fn draw_swatch(canvas: &mut Canvas, curve: &Curve, (x, y): (f64, f64)) {
     let dashes = if curve.line == Line::Theory { " dashes" } else { "" };
     canvas.line(&format!("line{dashes} {}", hue_class(curve.hue)), (x, y), (x + SWATCH_LINE_LENGTH, y));
     if curve.line != Line::Theory {
-        draw_marker(canvas, curve.hue, (x + SWATCH_LINE_LENGTH / 2.0, y), 1.0, "");
+        draw_marker(canvas, curve.hue, (x + SWATCH_LINE_LENGTH / 2.0, y), NORMAL_MARKER_SIZE, "");
     }
 }
 
@@ -88,6 +92,8 @@ const MARKER_SHAPES: [&[(f64, f64)]; HUE_COUNT / 2] = [
 ];
 
 const CIRCLE_RADIUS: f64 = 4.0;
+const TOP_MARGIN: f64 = 10.0;
+const ROW_GAP: f64 = 4.0;
 const COLUMN_GAP: f64 = 18.0;
 const SWATCH_LINE_LENGTH: f64 = 26.0;
 

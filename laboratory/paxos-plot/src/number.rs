@@ -3,6 +3,8 @@
 //! The results are the same on every machine, because nothing here calls the system's maths library. Powers of ten and
 //! rounding go through Rust's own formatting and parsing instead.
 
+use std::ops::Range;
+
 /// Returns whether a value can be drawn. This excludes NaN and infinity, and also values so large or small that they
 /// would overflow an axis's arithmetic.
 pub(crate) fn is_drawable(value: f64) -> bool {
@@ -24,7 +26,8 @@ pub(crate) fn decimal_exponent(value: f64) -> i32 {
 /// Formats a number with up to six significant digits, in a form that other programs can parse.
 pub(crate) fn format_plain(value: f64) -> String {
     let value = round_significant(value, 6);
-    if value != 0.0 && !(1e-5..1e15).contains(&value.abs()) { format!("{value:e}") } else { format!("{value}") }
+    let needs_exponent = value != 0.0 && !(1e-5..1e15).contains(&value.abs());
+    if needs_exponent { format!("{value:e}") } else { format!("{value}") }
 }
 
 /// Formats an interval as ` [1 to 2]`, with a leading space. Returns an empty string if the bounds are equal.
@@ -36,7 +39,8 @@ pub(crate) fn format_interval(low: f64, high: f64) -> String {
 pub(crate) fn format_compact(value: f64, digits: usize) -> String {
     let value = round_significant(value, digits);
     let (factor, prefix) = SI_PREFIXES.iter().find(|(factor, _)| value.abs() >= *factor).copied().unwrap_or((1.0, ""));
-    if value == 0.0 || (1e-3..1e15).contains(&value.abs()) {
+
+    if value == 0.0 || COMPACT_RANGE.contains(&value.abs()) {
         format!("{}{prefix}", round_significant(value / factor, digits))
     } else {
         format!("{value:e}")
@@ -47,7 +51,7 @@ pub(crate) fn format_compact(value: f64, digits: usize) -> String {
 /// number of decimal places.
 pub(crate) fn format_ticks(ticks: &[f64], step: f64) -> Vec<String> {
     let largest = ticks.iter().fold(0.0, |largest: f64, tick| largest.max(tick.abs()));
-    if largest > 0.0 && !(1e-3..1e15).contains(&largest) {
+    if largest > 0.0 && !COMPACT_RANGE.contains(&largest) {
         return ticks.iter().map(|tick| format!("{:e}", round_significant(*tick, 4)).replace("0e0", "0")).collect();
     }
 
@@ -64,11 +68,11 @@ pub(crate) fn format_ticks(ticks: &[f64], step: f64) -> Vec<String> {
     ticks.iter().map(format_tick).collect()
 }
 
-/// Returns the number of decimal places, at most 12, that are needed to tell multiples of `step` apart.
+/// Returns the number of decimal places that are needed to tell multiples of `step` apart.
 fn decimal_places(step: f64) -> usize {
     let step = round_significant(step, 3);
-    (0..12).find(|places| round_significant(step * from_scientific(1, *places), 6).fract() == 0.0).unwrap_or(12)
-        as usize
+    let is_enough = |places: &i32| round_significant(step * from_scientific(1, *places), 6).fract() == 0.0;
+    (0..MAX_DECIMAL_PLACES).find(is_enough).unwrap_or(MAX_DECIMAL_PLACES) as usize
 }
 
 /// Rounds `value` to `digits` significant digits.
@@ -77,6 +81,11 @@ fn round_significant(value: f64, digits: usize) -> f64 {
 }
 
 const SI_PREFIXES: [(f64, &str); 4] = [(1e12, "T"), (1e9, "G"), (1e6, "M"), (1e3, "k")];
+
+/// The magnitudes that compact numbers and tick labels show without an exponent.
+const COMPACT_RANGE: Range<f64> = 1e-3..1e15;
+
+const MAX_DECIMAL_PLACES: i32 = 12;
 
 #[cfg(test)]
 mod tests {

@@ -33,7 +33,8 @@ impl Scale {
         let can_show = |value: &&f64| is_drawable(**value) && (!axis.log || **value > 0.0);
         let low = values.iter().filter(can_show).copied().reduce(f64::min);
         let high = values.iter().filter(can_show).copied().reduce(f64::max);
-        let (low, high) = low.zip(high).unwrap_or(if axis.log { (1.0, 10.0) } else { (0.0, 1.0) });
+        let default_range = if axis.log { (1.0, 10.0) } else { (0.0, 1.0) };
+        let (low, high) = low.zip(high).unwrap_or(default_range);
 
         let all_integers = values.iter().filter(can_show).all(|value| value.fract() == 0.0);
         let linear_start = if axis.zero { Start::Zero } else { start };
@@ -44,7 +45,9 @@ impl Scale {
                 Self::linear(low, high, linear_start, all_integers, max_ticks)
             }
         };
-        (3..=MAX_TICKS).rev().map(candidate).find(|scale| labels_fit(scale)).unwrap_or_else(|| candidate(2))
+
+        let mut densest_first = (3..=MAX_TICKS).rev().map(candidate);
+        densest_first.find(|scale| labels_fit(scale)).unwrap_or_else(|| candidate(2))
     }
 
     /// Returns the position of `value` along the axis, from 0 at its start to 1 at its end.
@@ -66,10 +69,10 @@ impl Scale {
     /// Creates a linear scale whose ticks are 1, 2 or 5 times a power of ten apart.
     fn linear(mut low: f64, mut high: f64, start: Start, all_integers: bool, max_ticks: usize) -> Self {
         // Extend the range to zero if `start` calls for it.
-        if start == Start::Zero || low.abs() <= high.abs() / 2.0 && low > 0.0 {
+        if start == Start::Zero || (low > 0.0 && low.abs() <= high.abs() / 2.0) {
             low = low.min(0.0);
         }
-        if start == Start::Zero || high.abs() <= low.abs() / 2.0 && high < 0.0 {
+        if start == Start::Zero || (high < 0.0 && high.abs() <= low.abs() / 2.0) {
             high = high.max(0.0);
         }
 
@@ -82,14 +85,16 @@ impl Scale {
         // Integer data gets integer ticks, because half a node would be meaningless. The exception is an axis from 0 to
         // 1, which probably shows proportions.
         let min_step = if all_integers && high - low > 1.0 { 1.0 } else { 0.0 };
+        let steps_needed = |step: f64| (high / step).ceil() - (low / step).floor();
         let step = candidate_steps(high - low)
-            .find(|step| *step >= min_step && (high / step).ceil() - (low / step).floor() < max_ticks as f64)
+            .find(|step| *step >= min_step && steps_needed(*step) < max_ticks as f64)
             .expect("a large step needs only two ticks");
 
         // Each end of the axis is at a tick, unless most of the outermost step would then be empty.
         let first_index = (low / step + MAX_OVERHANG).floor() as i64;
         let last_index = (high / step - MAX_OVERHANG).ceil() as i64;
         let tick_values: Vec<f64> = (first_index..=last_index).map(|index| exact_multiple(index, step)).collect();
+
         Self {
             min: low.min(tick_values[0]),
             max: high.max(tick_values[tick_values.len() - 1]),
@@ -113,10 +118,11 @@ impl Scale {
         let round_values = in_each_decade(&[1, 2, 5]);
         let may_start_at_low = start == Start::NearData && low < high;
         let may_end_at_high = low < high;
-        let min = round_values.iter().rfind(|value| **value < low || may_start_at_low && **value == low).copied();
-        let min = min.expect("the first decade is below");
-        let max = round_values.iter().find(|value| **value > high || may_end_at_high && **value == high).copied();
-        let max = max.expect("the last decade is above");
+        let is_valid_min = |value: f64| value < low || (may_start_at_low && value == low);
+        let is_valid_max = |value: f64| value > high || (may_end_at_high && value == high);
+        let min = *round_values.iter().rfind(|value| is_valid_min(**value)).expect("the first decade is below");
+        let max = *round_values.iter().find(|value| is_valid_max(**value)).expect("the last decade is above");
+
         let in_range =
             |values: Vec<f64>| -> Vec<f64> { values.into_iter().filter(|value| (min..=max).contains(value)).collect() };
 
@@ -129,9 +135,8 @@ impl Scale {
         let tick_values = tick_values.expect("a large distance needs only a few ticks");
         let tick_values = if tick_values.len() < 2 { vec![min, max] } else { tick_values };
 
-        // Add minor ticks only if the axis spans few decades.
         let mut minor_ticks = Vec::new();
-        if last_exponent - first_exponent <= 7 {
+        if last_exponent - first_exponent <= MAX_DECADES_WITH_MINOR_TICKS {
             minor_ticks = in_range(in_each_decade(&[1, 2, 3, 4, 5, 6, 7, 8, 9]));
             minor_ticks.retain(|value| !tick_values.contains(value));
         }
@@ -149,10 +154,14 @@ fn candidate_steps(span: f64) -> impl Iterator<Item = f64> {
 /// Returns `count * step` without the rounding error of a floating-point multiplication.
 fn exact_multiple(count: i64, step: f64) -> f64 {
     let exponent = decimal_exponent(step);
-    from_scientific(count * (step / from_scientific(1, exponent)).round() as i64, exponent)
+    let leading_digit = (step / from_scientific(1, exponent)).round() as i64;
+    from_scientific(count * leading_digit, exponent)
 }
 
 const MAX_TICKS: usize = 9;
+
+/// The largest span of exponents, including one spare at each end, for which a logarithmic axis has minor ticks.
+const MAX_DECADES_WITH_MINOR_TICKS: i32 = 7;
 
 /// How far the data may extend beyond the outermost tick, as a fraction of a step, before the axis gets another tick.
 const MAX_OVERHANG: f64 = 0.2;

@@ -16,10 +16,10 @@ impl Figure {
         let mut canvas = Canvas::new(PAGE_WIDTH);
         canvas.paragraph("title", TITLE_FONT, &self.title);
         canvas.paragraph("says", SUMMARY_FONT, &self.says);
-        canvas.height += 12.0;
+        canvas.height += GAP_ABOVE_CHART;
 
         self.draw_chart(&mut canvas);
-        canvas.height += 8.0;
+        canvas.height += GAP_BELOW_CHART;
 
         for note in &self.notes {
             canvas.paragraph("note", SMALL_FONT, note);
@@ -45,13 +45,15 @@ impl Figure {
     /// Turns `canvas` into the contents of an SVG file, with a margin and its own style sheet.
     fn standalone_svg(&self, canvas: Canvas) -> String {
         let style_sheet = html! { style { (PreEscaped(styles())) } };
-        strip_control_characters(&self.svg_element(canvas, STANDALONE_MARGIN, "plot", style_sheet).into_string())
+        let element = self.svg_element(canvas, STANDALONE_MARGIN, "plot", style_sheet);
+        strip_control_characters(&element.into_string())
     }
 
     /// Renders only the chart, for an HTML page that supplies the styles and the surrounding text. There is one drawing
     /// for a wide page and one for a phone, and the page displays whichever fits.
     pub(crate) fn inline_svgs(&self) -> Markup {
-        let drawing = |width, class| self.svg_element(self.chart_canvas(width), 0.0, class, html! {});
+        let margin = 0.0;
+        let drawing = |width, class| self.svg_element(self.chart_canvas(width), margin, class, html! {});
         html! { (drawing(PAGE_WIDTH, "plot wide")) (drawing(PHONE_WIDTH, "plot narrow")) }
     }
 
@@ -91,7 +93,7 @@ impl Figure {
 
 /// Removes control characters other than newlines and tabs. XML can't contain most of them, even in escaped form.
 pub(crate) fn strip_control_characters(text: &str) -> String {
-    text.chars().filter(|c| !c.is_control() || matches!(c, '\n' | '\t')).collect()
+    text.chars().filter(|character| !character.is_control() || matches!(character, '\n' | '\t')).collect()
 }
 
 // The width of a drawing on a full page and on a phone.
@@ -99,6 +101,8 @@ const PAGE_WIDTH: f64 = 736.0;
 const PHONE_WIDTH: f64 = 358.0;
 
 const STANDALONE_MARGIN: f64 = 12.0;
+const GAP_ABOVE_CHART: f64 = 12.0;
+const GAP_BELOW_CHART: f64 = 8.0;
 
 // The font sizes that `plot.css` gives to the title and to the summary below it.
 const TITLE_FONT: f64 = 18.0;

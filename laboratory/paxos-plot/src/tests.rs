@@ -1,5 +1,5 @@
-//! A property test that draws random charts and checks that all their text is legible, meaning that no text is cut off
-//! or overlaps another.
+//! A property test that draws random charts. It checks that no text is cut off or overlaps another, that all
+//! coordinates are finite, and that drawing is deterministic.
 
 use proptest::{collection::vec, option, prelude::*, sample::select};
 
@@ -72,6 +72,7 @@ fn assert_text_is_legible(svg: &str) {
 /// capital letter.
 fn bounding_box(attributes: &str, escaped_text: &str) -> [f64; 4] {
     let class = attribute(attributes, "class");
+    // The classes, sizes and weights mirror `plot.css`.
     let font_size = match class {
         "title" => 18.0,
         "says" => 14.0,
@@ -116,18 +117,10 @@ fn any_chart() -> impl Strategy<Value = Chart> {
 
 fn any_curves() -> impl Strategy<Value = Curves> {
     let line = select(vec![Line::Measured, Line::Theory, Line::Steps]);
-    let point = (any_number(), any_number(), any_number(), any_number()).prop_map(|(x, y, low, high)| Point {
-        x,
-        y,
-        low,
-        high,
-    });
-    let curve = (any_name(), 0..12_u8, line, vec(point, 0..20)).prop_map(|(name, hue, line, points)| Curve {
-        name,
-        hue,
-        line,
-        points,
-    });
+    let point_fields = (any_number(), any_number(), any_number(), any_number());
+    let point = point_fields.prop_map(|(x, y, low, high)| Point { x, y, low, high });
+    let curve_fields = (any_name(), 0..12_u8, line, vec(point, 0..20));
+    let curve = curve_fields.prop_map(|(name, hue, line, points)| Curve { name, hue, line, points });
     let mark = (any_number(), any_name()).prop_map(|(x, text)| Mark { x, text });
 
     let fields = (any_axis(), any_axis(), vec(curve, 0..11), vec(mark, 0..4));
@@ -135,10 +128,10 @@ fn any_curves() -> impl Strategy<Value = Curves> {
 }
 
 fn any_bars() -> impl Strategy<Value = Bars> {
-    let bar = (any_number(), any_number(), any_number(), option::of(any_number()))
-        .prop_map(|(value, low, high, theory)| Bar { value, low, high, theory });
-    let series =
-        (any_name(), 0..12_u8, vec(option::of(bar), 0..8)).prop_map(|(name, hue, bars)| Series { name, hue, bars });
+    let bar_fields = (any_number(), any_number(), any_number(), option::of(any_number()));
+    let bar = bar_fields.prop_map(|(value, low, high, theory)| Bar { value, low, high, theory });
+    let series_fields = (any_name(), 0..12_u8, vec(option::of(bar), 0..8));
+    let series = series_fields.prop_map(|(name, hue, bars)| Series { name, hue, bars });
 
     let fields = (any_axis(), vec(any_name(), 0..8), vec(series, 0..11));
     fields.prop_map(|(y, groups, series)| Bars { y, groups, series })

@@ -1,4 +1,5 @@
-//! Turns the outcome of testing a mutant in one layer (kind of test) into the text that `paxos mutants` displays.
+//! Turns the outcome of testing a mutant (a protocol with one deliberate bug) in one layer (kind of test) into the text
+//! that `paxos mutants` displays.
 //!
 //! An [`Outcome`] holds the terse text that `--json` prints, such as `seed 3: 12 calls`. Users' scripts may read that
 //! text, so it is reworded only here, where it is displayed.
@@ -7,7 +8,16 @@ use paxos_mutants::{Layer, Mutant, Outcome};
 use paxos_quick::output::grouped;
 use paxos_sim::Invariant;
 
-/// Explains what the cells in this layer's column of the kill matrix show.
+/// A failed random run, described in two ways.
+struct SeedFailure<'a> {
+    seed: &'a str,
+    /// The text for a cell of the matrix.
+    short_form: String,
+    /// The end of the sentence "The run …".
+    verb_phrase: String,
+}
+
+/// Explains what the cells in this layer's column show in the *kill matrix*, the table of all mutants and layers.
 pub(super) const fn column_key(layer: Layer) -> &'static str {
     match layer {
         Layer::Unit => "the first unit test that fails",
@@ -34,8 +44,10 @@ pub(super) fn summary(layer: Layer, outcome: &Outcome) -> String {
         Layer::Unit => failure.clone(),
         Layer::Script => failure.replace(", line ", " at line ").replace(" stories", " scripts"),
         Layer::Checker => failure.replace(" choices", " steps"),
-        Layer::Simulation | Layer::Linearizability => parse_seed_failure(failure)
-            .map_or_else(|| failure.clone(), |(seed, [short_form, _])| format!("seed {seed}: {short_form}")),
+        Layer::Simulation | Layer::Linearizability => match parse_seed_failure(failure) {
+            Some(SeedFailure { seed, short_form, .. }) => format!("seed {seed}: {short_form}"),
+            None => failure.clone(),
+        },
     }
 }
 
@@ -59,7 +71,7 @@ fn describe_catch(layer: Layer, failure: &str) -> String {
             .strip_suffix(" choices")
             .map(|steps| format!("the model checker finds a violation after {steps} steps")),
         Layer::Simulation | Layer::Linearizability => parse_seed_failure(failure)
-            .map(|(seed, [_, verb_phrase])| format!("the random run with seed {seed} {verb_phrase}")),
+            .map(|SeedFailure { seed, verb_phrase, .. }| format!("the random run with seed {seed} {verb_phrase}")),
     };
     description.unwrap_or_else(|| format!("a node panics: {failure}"))
 }
@@ -81,27 +93,26 @@ fn describe_script_failure(failure: &str) -> String {
     format!("{own_text}; {catch_count} of the {total} regular test scripts {verb} it")
 }
 
-/// Parses the failure of a random run, such as `seed 3: 12 calls`. Returns the seed and two descriptions: a short form
-/// for the matrix, and a verb phrase that completes the sentence "The run …".
-fn parse_seed_failure(text: &str) -> Option<(&str, [String; 2])> {
+/// Parses the failure of a random run, such as `seed 3: 12 calls`.
+fn parse_seed_failure(text: &str) -> Option<SeedFailure<'_>> {
     let (seed, failure) = text.strip_prefix("seed ")?.split_once(": ")?;
-    let deadline = failure.strip_prefix("late after ").and_then(|rest| rest.strip_suffix(" ticks"));
+    let missed_deadline = failure.strip_prefix("late after ").and_then(|rest| rest.strip_suffix(" ticks"));
 
-    let descriptions = if failure.parse::<Invariant>().is_ok() {
-        [failure.to_owned(), format!("violates {failure}")]
-    } else if let Some(millis) = deadline {
-        [format!("misses a {millis} ms deadline"), format!("doesn't make the expected progress within {millis} ms")]
+    let (short_form, verb_phrase) = if failure.parse::<Invariant>().is_ok() {
+        (failure.to_owned(), format!("violates {failure}"))
+    } else if let Some(millis) = missed_deadline {
+        (format!("misses a {millis} ms deadline"), format!("doesn't make the expected progress within {millis} ms"))
     } else if let Some(count) = failure.strip_suffix(" calls") {
-        [
+        (
             format!("{failure}, not linearizable"),
             format!("has a client history of {count} operations that is not linearizable"),
-        ]
+        )
     } else if failure == "states differ" {
-        ["the nodes' states differ".to_owned(), "leaves the nodes in different states".to_owned()]
+        ("the nodes' states differ".to_owned(), "leaves the nodes in different states".to_owned())
     } else {
-        [format!("panic: {failure}"), format!("makes a node panic: {failure}")]
+        (format!("panic: {failure}"), format!("makes a node panic: {failure}"))
     };
-    Some((seed, descriptions))
+    Some(SeedFailure { seed, short_form, verb_phrase })
 }
 
 /// Explains that `layer` missed the bug. `bound` says how far it searched, such as `1500 seeds`.
@@ -116,8 +127,10 @@ fn describe_miss(layer: Layer, bound: &str) -> String {
         },
         Layer::Simulation | Layer::Linearizability => {
             let seed_count = bound.strip_suffix(" seeds").and_then(|count| count.parse::<usize>().ok());
-            seed_count
-                .map_or_else(|| bound.to_owned(), |count| format!("not caught by any of {} seeds", grouped(count)))
+            match seed_count {
+                Some(count) => format!("not caught by any of {} seeds", grouped(count)),
+                None => bound.to_owned(),
+            }
         }
     }
 }

@@ -1,4 +1,5 @@
-//! `paxos mutants NAME`: shows the script that exposes one mutant's bug, and the outcome in each layer (kind of test).
+//! `paxos mutants NAME`: shows the script that exposes one mutant's deliberate bug, and whether each layer (kind of
+//! test) *kills* the mutant by failing.
 //!
 //! `cargo paxos` runs this command in an unoptimised program, where a full search can take many minutes. By default,
 //! the command therefore shortens the searches of simulated clusters, and says so in each row:
@@ -31,7 +32,7 @@ const KNOWN_SEEDS: &str = include_str!("../../../paxos-mutants/seeds.txt");
 /// second.
 const SAMPLE_BUDGET: SeedBudget = SeedBudget { decisions: 500, logs: 25, stores: 15, others: 25 };
 
-/// The model checker reports its progress only every few seconds, so its progress line also redraws itself.
+/// How often the model checker's progress line is redrawn. The checker itself reports only every few seconds.
 const REDRAW_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Tests `mutant` in the selected layers, and returns the command's exit code.
@@ -53,22 +54,13 @@ pub(super) fn run(flags: &Mutants, mutant: Mutant) -> ExitCode {
         let is_shortened = shortened_outcome.is_some();
         let outcome = shortened_outcome.unwrap_or_else(|| run_in_full(&mut row, layer, seed_budget(flags)));
 
-        // The advice at the end uses an undecided layer as its example, if there is one.
+        // The advice at the end names one shortened layer, preferably one that didn't kill the mutant.
         if is_shortened && (suggested_layer.is_none() || !outcome.is_killed()) {
             suggested_layer = Some(layer);
         }
+
         if !flags.json {
-            let verdict =
-                if is_shortened && !outcome.is_killed() { "undecided" } else { outcome_text::verdict(&outcome) };
-            let shortcut_note = match layer {
-                _ if !is_shortened || !mutant.must_be_killed_by(layer) => "",
-                Layer::Checker => " (a counterexample saved from an earlier search)",
-                _ => " (a seed saved from an earlier search)",
-            };
-            say(format_args!(
-                "{layer:<16} {verdict:<9} {}{shortcut_note}",
-                outcome_text::details(mutant, layer, &outcome)
-            ));
+            print_layer_row(mutant, layer, &outcome, is_shortened);
         }
         row.outcomes.push((layer, outcome));
     }
@@ -83,10 +75,22 @@ pub(super) fn run(flags: &Mutants, mutant: Mutant) -> ExitCode {
             called()
         ));
     }
+
     if flags.json {
         say(row.to_json());
     }
-    ExitCode::from(u8::from(!row.is_killed()))
+    if row.is_killed() { ExitCode::SUCCESS } else { ExitCode::from(1) }
+}
+
+/// Prints a layer's row of the table. A shortened search that finds nothing proves nothing, so it is "undecided".
+fn print_layer_row(mutant: Mutant, layer: Layer, outcome: &Outcome, is_shortened: bool) {
+    let verdict = if is_shortened && !outcome.is_killed() { "undecided" } else { outcome_text::verdict(outcome) };
+    let shortcut_note = match layer {
+        _ if !is_shortened || !mutant.must_be_killed_by(layer) => "",
+        Layer::Checker => " (a counterexample saved from an earlier search)",
+        _ => " (a seed saved from an earlier search)",
+    };
+    say(format_args!("{layer:<16} {verdict:<9} {}{shortcut_note}", outcome_text::details(mutant, layer, outcome)));
 }
 
 /// Replays a known run or tries a few seeds in place of a layer's search. Returns `None` if the layer has to run in
@@ -107,12 +111,14 @@ fn run_shortened(mutant: Mutant, layer: Layer, budget: SeedBudget) -> Option<Out
 fn replay_counterexample(mutant: Mutant) -> Option<Outcome> {
     // The other mutants' scripts weren't found by the model checker.
     let Exposure::Search(..) = mutant.exposure() else { return None };
+
     let inject_bug = true;
-    replay_with_mutant(mutant, mutant.script(), inject_bug).ok()?.failure?;
+    let replay_result = replay_with_mutant(mutant, mutant.script(), inject_bug).ok()?;
+    replay_result.failure?;
 
     let script = Script::parse(mutant.script()).ok()?;
-    let (_, choices) = script.texts();
-    Some(Outcome::Dies(format!("{} choices", choices.len())))
+    let (_, commands) = script.texts();
+    Some(Outcome::Dies(format!("{} choices", commands.len())))
 }
 
 /// Runs the seed that [`KNOWN_SEEDS`] lists for this mutant and layer. Returns `None` if there is no such seed or it no
@@ -131,29 +137,38 @@ fn try_first_seeds(mutant: Mutant, layer: Layer, full_budget: SeedBudget) -> Out
         return outcome;
     }
 
-    let [tried, total] = [SAMPLE_BUDGET, full_budget].map(|budget| grouped(budget.seeds(mutant, layer) as usize));
-    Outcome::Survives(format!("not caught by the first {tried} of {total} seeds"))
+    let [tried_count, total_count] =
+        [SAMPLE_BUDGET, full_budget].map(|budget| grouped(budget.seeds(mutant, layer) as usize));
+    Outcome::Survives(format!("not caught by the first {tried_count} of {total_count} seeds"))
 }
 
 /// Runs a layer in full, with a progress bar for a search. Stores the model checker's detailed result in `row`.
 fn run_in_full(row: &mut Row, layer: Layer, budget: SeedBudget) -> Outcome {
     let mutant = row.mutant;
+    let hide_bar = false;
+
     match layer {
         Layer::Checker if matches!(mutant.exposure(), Exposure::Search(..)) => {
-            let bar = styled_bar("searching: {human_pos} states after {elapsed}", 0, false);
+            let bar = styled_bar("searching: {human_pos} states after {elapsed}", 0, hide_bar);
             bar.enable_steady_tick(REDRAW_INTERVAL);
             row.checker_result =
                 paxos_mutants::model_check_mutant(mutant, &mut |progress| bar.set_position(progress.states as u64));
             bar.finish_and_clear();
-            Outcome::from_counterexample(row.checker_result.as_ref().and_then(|result| result.counterexample.as_ref()))
+
+            let counterexample = row.checker_result.as_ref().and_then(|result| result.counterexample.as_ref());
+            Outcome::from_counterexample(counterexample)
         }
         Layer::Simulation | Layer::Linearizability if layer.blind_to(mutant).is_none() => {
             let seed_count = budget.seeds(mutant, layer);
-            let bar =
-                styled_bar("searching {bar:30} {human_pos}/{human_len} seeds, at most {eta} to go", seed_count, false);
+            let template = "searching {bar:30} {human_pos}/{human_len} seeds, at most {eta} to go";
+            let bar = styled_bar(template, seed_count, hide_bar);
             let failure = bar.wrap_iter(0..seed_count).find_map(|seed| try_seed(seed, mutant, layer));
             bar.finish_and_clear();
-            failure.map_or_else(|| Outcome::Survives(format!("{seed_count} seeds")), Outcome::Dies)
+
+            match failure {
+                Some(description) => Outcome::Dies(description),
+                None => Outcome::Survives(format!("{seed_count} seeds")),
+            }
         }
         _ => test_with_layer(mutant, layer, budget),
     }

@@ -1,11 +1,11 @@
 //! Tests the page's clock, which delivers messages and fires timers without any clicks, so that the nodes can replace a
 //! crashed leader on their own. All times are in milliseconds.
 
-use paxos_board::{Outage, Replay, Tick, Time, Timing, View};
+use paxos_board::{Envelope, Moment, Outage, Replay, Tick, Time, Timing, View};
 use paxos_catalogue::ENTRIES;
 use paxos_play::OFFER;
 
-use crate::{replay_in_world, show_end};
+use crate::{replay_in_world, show_final_position};
 
 /// A run with a clock. It keeps the same state as the page's JavaScript and makes the same calls.
 pub(crate) struct ClockedRun {
@@ -13,7 +13,8 @@ pub(crate) struct ClockedRun {
     /// The script so far, including the commands that the clock has appended.
     pub(crate) script: String,
     /// The position in the script, which is the number of commands applied so far.
-    at: usize,
+    position: usize,
+    /// The current time on the clock.
     pub(crate) now: u32,
     pub(crate) timing: Timing,
     /// The messages that the clock must not deliver.
@@ -26,7 +27,7 @@ impl ClockedRun {
         let mut run = Self {
             replay: Replay::new(OFFER),
             script: String::new(),
-            at: 0,
+            position: 0,
             now: 0,
             timing: Timing::default(),
             held_messages: vec![],
@@ -48,7 +49,7 @@ impl ClockedRun {
         self.script += &format!("{lines}\n");
         let response = self.replay.show(&self.script, None, &[]).expect("a script");
         assert_eq!(response.problem, None, "{}", self.script);
-        self.at = response.at;
+        self.position = response.at;
         self.view = response.view;
     }
 
@@ -64,14 +65,14 @@ impl ClockedRun {
         // One tick applies a limited number of commands, so keep ticking until nothing more is due.
         for _ in 0..1_000 {
             let held = self.held_messages.clone();
-            let tick = Tick { at: self.at, recorded: vec![], until: Some(self.now), timing: self.timing, held };
+            let tick = Tick { at: self.position, recorded: vec![], until: Some(self.now), timing: self.timing, held };
             let result = self.replay.tick(tick).expect("the replay has this position");
             assert_eq!(result.problem, None, "{}", self.script);
 
             for command in &result.appended {
                 self.script += &format!("{command}\n");
             }
-            self.at = result.at;
+            self.position = result.at;
             self.view = result.view;
             if result.due.is_none_or(|due| due > self.now) {
                 return;
@@ -113,8 +114,10 @@ fn a_crashed_leader_is_replaced_and_the_client_continues() {
             else {
                 panic!("{:?}\n{}", run.clock().outages, run.timeline());
             };
+
             // The last heartbeat was sent at most 50 ms before the crash, and an election timeout lasts 150 to 300 ms.
-            assert!(since == crash_time && (100..=317).contains(&(noticed - since)));
+            assert_eq!(since, crash_time);
+            assert!((100..=317).contains(&(noticed - since)));
             assert!(noticed < elected && elected < ended);
 
             // Each of the client's commands appends the next letter to a replicated text, which must keep growing.
@@ -146,17 +149,20 @@ fn an_isolated_leader_is_replaced_but_one_cut_link_causes_no_election() {
     let mut run = ClockedRun::with_leader("multi", 3);
     run.apply("cut n1 n2");
     run.wait(800);
+
     assert!(run.timeline().contains("n3 ignores n2's Probe because it has heard from the leader n1"));
     assert_eq!(run.clock().elections, 0);
 
     run.apply("cut n1");
     run.wait(1_200);
+
     assert!(
         run.timeline().contains("The leader n1 hasn't heard from a majority in time, so it steps down"),
         "{}",
         run.timeline()
     );
-    assert!(matches!(run.clock().outages[..], [Outage { ended: Some(_), .. }]) && run.clock().needless == 0);
+    assert!(matches!(run.clock().outages[..], [Outage { ended: Some(_), .. }]));
+    assert_eq!(run.clock().needless, 0);
 }
 
 #[test]
@@ -171,6 +177,7 @@ fn an_outage_starts_at_the_first_unanswered_command_and_justifies_an_election() 
         run.apply("restart n2");
         run.wait(800);
 
+        // The outage starts soon after the crashes at 200 ms, and can't end before n2 restarts at 1,200 ms.
         assert!(matches!(run.clock().outages[..], [Outage { since: ..=270, ended: Some(1_200..), .. }]), "{protocol}");
         assert!(run.clock().needless < run.clock().elections, "{}", run.timeline());
     }
@@ -193,14 +200,10 @@ fn basic_paxos_proposers_retry() {
     let mut run =
         ClockedRun::new(&format!("protocol basic\nnodes 3\n{INSTANT_IO}\ncrash n2\ncrash n3\nrequest n1 propose a"));
     run.wait(700);
-    assert!(
-        run.clock()
-            .moments
-            .iter()
-            .any(|moment| moment.text.starts_with("n1 starts a new ballot but") && moment.times >= 2),
-        "{}",
-        run.timeline()
-    );
+
+    let is_repeated_retry =
+        |moment: &Moment| moment.text.starts_with("n1 starts a new ballot but") && moment.times >= 2;
+    assert!(run.clock().moments.iter().any(is_repeated_retry), "{}", run.timeline());
     assert!(run.clock().status.starts_with("No new ballot can succeed because too few nodes are running"));
 
     run.apply("restart n2");
@@ -240,7 +243,9 @@ fn a_held_message_does_not_arrive() {
     let mut run = ClockedRun::new(&format!("protocol basic\nnodes 3\n{INSTANT_IO}\nrequest n1 propose a"));
     run.held_messages = vec!["n1 n2 Prepare b1.1".to_owned()];
     run.wait(140);
-    assert_eq!(run.view.messages.iter().map(paxos_board::Envelope::hold_key).collect::<Vec<_>>(), run.held_messages);
+
+    let in_flight: Vec<_> = run.view.messages.iter().map(Envelope::hold_key).collect();
+    assert_eq!(in_flight, run.held_messages);
 }
 
 /// The script alone must reproduce a timed run, so that a shared link shows what its sender saw and `paxos run` can
@@ -253,16 +258,16 @@ fn the_script_records_the_whole_run_with_its_times_and_settings() {
     run.timing = Timing { timeout: 200, delay: 30 };
     run.wait(700);
 
-    let response = show_end(&run.script);
+    let response = show_final_position(&run.script);
     assert_eq!((&response.view.time, &response.view.messages), (&run.view.time, &run.view.messages));
     assert!(response.view.time.is_some_and(|time| time.timing == run.timing));
-    assert!(
-        replay_in_world("multi", &run.script).iter().any(|line| line.contains(" leads in ") && !line.contains("n1"))
-    );
+    let announces_new_leader = |line: &String| line.contains(" leads in ") && !line.contains("n1");
+    assert!(replay_in_world("multi", &run.script).iter().any(announces_new_leader));
 
     // Playing the recorded commands from the start leads to the same view.
     let mut replay = Replay::new(OFFER);
     replay.show(&run.script, Some(0), &[]).expect("a script");
+
     let tick_from =
         |at| Tick { at, recorded: response.commands.clone(), until: None, timing: run.timing, held: vec![] };
     assert_eq!(replay.tick(tick_from(1)), None, "the page shows another position");
@@ -272,18 +277,22 @@ fn the_script_records_the_whole_run_with_its_times_and_settings() {
 
 #[test]
 fn invalid_timestamps_are_ignored_and_time_never_runs_backwards() {
-    let time_after =
-        |commands: &str| show_end(&format!("protocol multi\nnodes 3\n{commands}")).view.time.map(|time| time.now);
+    let time_after = |commands: &str| {
+        let view = show_final_position(&format!("protocol multi\nnodes 3\n{commands}")).view;
+        view.time.map(|time| time.now)
+    };
+
     assert_eq!(time_after("crash n1  # at noon"), None);
     assert_eq!(time_after("crash n1  # at 99999999999 ms"), None);
     assert_eq!(time_after("crash n1  # at 70 ms\ncrash n2  # at 5 ms\nrestart n1"), Some(70));
+
     // The clock clamps times that are too large.
     assert_eq!(time_after("crash n1  # at 4294967295 ms, timeout 4294967295 ms, delay 0 ms"), Some(1_000_000_000));
 }
 
-/// The page runs in slow motion, so ten minutes of watching are less than 20 s on its clock. Ten times as many slots
-/// make each step more expensive, because a step copies a node, but the page receives only the end of the run. The test
-/// measures allocated bytes because timings depend on the machine.
+/// The page runs in slow motion, so ten minutes of watching are less than 20 s on its clock. A step copies a node, so
+/// it gets more expensive as the log grows tenfold. The view stays small, because it covers only the end of the run.
+/// The test measures allocated bytes because timings depend on the machine.
 #[test]
 fn ticks_stay_cheap_and_views_stay_small_for_ten_minutes() {
     for protocol in ["multi", "raft"] {

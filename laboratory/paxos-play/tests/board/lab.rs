@@ -6,12 +6,13 @@ use paxos_play::board;
 
 use crate::workspace_path;
 
+/// The script's `mutant` line selects an incorrect rule, and `--correct` overrides it.
 #[test]
 fn a_script_replays_with_both_the_incorrect_and_the_correct_rule() {
     let script = workspace_path("laboratory/paxos-lab-log/labs/12-members/wrong/bold.script");
-    for (flag, exit_code, expected_text) in
-        [("--no-diagram", 1, "violates OnlyChosenIsLearned"), ("--correct", 0, "n1 refuses x")]
-    {
+    let cases = [("--no-diagram", 1, "violates OnlyChosenIsLearned"), ("--correct", 0, "n1 refuses x")];
+
+    for (flag, exit_code, expected_text) in cases {
         let mut command = Command::new(env!("CARGO_BIN_EXE_paxos-play"));
         let output = command.args(["run", flag]).arg(&script).output().expect("the program starts");
         assert_eq!(output.status.code(), Some(exit_code), "{output:?}");

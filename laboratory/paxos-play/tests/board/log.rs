@@ -4,13 +4,12 @@
 
 use paxos_board::{Cell, View};
 
-use crate::{mutant_script, show_end};
+use crate::{mutant_script, show_final_position};
 
 /// Elects n1, applies `commands` and returns the view. In both arguments, `; ` separates the lines of the script.
 fn view_after(header: &str, commands: &str) -> View {
-    let response = show_end(
-        &format!("protocol {header}; loopback at-once; request n1 campaign; stabilize; {commands}").replace("; ", "\n"),
-    );
+    let one_line_script = format!("protocol {header}; loopback at-once; request n1 campaign; stabilize; {commands}");
+    let response = show_final_position(&one_line_script.replace("; ", "\n"));
     assert_eq!(response.problem, None);
     response.view
 }
@@ -21,9 +20,12 @@ fn table_row(view: &View, node_index: usize) -> Vec<String> {
     let render_cell = |cell: &Cell| match (&cell.learned, &cell.vote) {
         (Some(value), _) => format!("[{value}]"),
         (None, Some(vote)) => format!("{} {}{}", vote.value, vote.ballot, if vote.is_synced { "" } else { "!" }),
-        (None, None) => if cell.is_in_snapshot { "snapshot" } else { "" }.to_owned(),
+        (None, None) if cell.is_in_snapshot => "snapshot".to_owned(),
+        (None, None) => String::new(),
     };
-    view.table.iter().flat_map(|table| &table.columns).map(|column| render_cell(&column.cells[node_index])).collect()
+
+    let columns = view.table.iter().flat_map(|table| &table.columns);
+    columns.map(|column| render_cell(&column.cells[node_index])).collect()
 }
 
 /// Returns the result of each client call: its response, the reason why it failed, or `waits`.
@@ -44,7 +46,8 @@ fn the_table_distinguishes_votes_learned_values_and_gaps() {
         assert_eq!(table_row(&view, 1)[1..], ["", "c b1.1!", ""], "{header}");
     }
 
-    assert_eq!(table_row(&show_end("protocol basic\nnodes 3\nrequest n1 propose a\nstabilize").view, 0), ["[a]"]);
+    let basic_view = show_final_position("protocol basic\nnodes 3\nrequest n1 propose a\nstabilize").view;
+    assert_eq!(table_row(&basic_view, 0), ["[a]"]);
 }
 
 #[test]
@@ -76,10 +79,10 @@ fn the_table_lists_each_slots_voters() {
 #[test]
 fn a_retried_command_is_executed_once_but_a_new_one_is_executed_too() {
     // The second command either retries `A1:x` or appends the same letter under a new sequence number.
-    for (protocol, (second_command, expected_text)) in ["multi", "small", "raft"]
-        .into_iter()
-        .flat_map(|protocol| [(protocol, ("A1:x", "x")), (protocol, ("A2:x", "xx"))])
-    {
+    let cases = [("A1:x", "x"), ("A2:x", "xx")];
+    let runs = ["multi", "small", "raft"].into_iter().flat_map(|protocol| cases.map(|case| (protocol, case)));
+
+    for (protocol, (second_command, expected_text)) in runs {
         let commands = format!(
             "request n1 propose A1:x; crash n1; stabilize; request n2 campaign; stabilize; \
              request n2 propose {second_command}; stabilize; request n2 read 1; stabilize"
@@ -99,6 +102,7 @@ fn a_snapshot_carries_the_text_and_the_clients_sequence_numbers() {
                     request n1 propose B1:y; stabilize; request n1 compact s2 xy; heal n1 n3; \
                     request n1 propose A1:x; stabilize; fire n1 Heartbeat; stabilize";
     let view = view_after("multi; nodes 3; disk at-once; option retain 0", commands);
+
     assert_eq!(table_row(&view, 2), ["snapshot", "snapshot", "[A1:x]", ""]);
     assert_eq!(view.nodes[2].text.as_deref(), Some("xy"));
 }
@@ -125,9 +129,10 @@ fn a_space_separates_a_word_from_an_appended_letter() {
     assert_eq!(client_results(&view), ["blue", "blue x"]);
 }
 
+/// L8 is a *mutant*, a protocol with one deliberate bug.
 #[test]
 fn only_a_text_that_contradicts_the_chosen_values_is_marked_wrong() {
-    let view = show_end(&format!("{}stabilize\nfire n1 Heartbeat\nstabilize", mutant_script("L8"))).view;
+    let view = show_final_position(&format!("{}stabilize\nfire n1 Heartbeat\nstabilize", mutant_script("L8"))).view;
     let texts: Vec<_> = view.nodes.iter().map(|node| (node.text.as_deref(), node.is_text_wrong)).collect();
     assert!(texts.contains(&(Some("b"), true)) && !texts.contains(&(Some("a"), true)), "{texts:?}");
 }
@@ -147,5 +152,6 @@ fn the_page_explains_why_a_restarted_node_ignores_a_probe() {
 #[test]
 fn the_quiz_closes_once_the_table_shows_the_answer() {
     let is_open = |commands| view_after("multi; nodes 3; disk at-once", commands).question.expect("a question").is_open;
-    assert!(is_open("request n1 propose a; deliver") && !is_open("request n1 propose a; stabilize"));
+    assert!(is_open("request n1 propose a; deliver"));
+    assert!(!is_open("request n1 propose a; stabilize"));
 }

@@ -20,21 +20,24 @@ fn every_reason_given_for_a_log_is_true() {
         settings.map(|setting| format!("protocol {protocol}\nnodes {setting}\nrequest n1 campaign\nstabilize"))
     });
 
-    // Random steps rarely reach a gap in the log or trigger a bug, so most runs start from a script that does.
+    // Random steps rarely reach a gap in the log or trigger a bug, so most runs start from a script that does. Names
+    // such as `L4` are mutants, which are protocols with one deliberate bug.
     let mutant_scripts = ["L4", "L6", "M14", "M15", "M16", "R2", "R7"].map(mutant_script);
     let small_names = ["takeover", "lost_vote", "highest_vote", "unused_slot"];
     let small_scripts = small_names.map(|name| read_script(&format!("crates/paxos-small/tests/scripts/{name}.script")));
-    let reconfigure = "protocol multi\nnodes 3\noption members 3\noption window 2\nrequest n1 campaign\nstabilize\n\
+
+    let reconfiguration = "protocol multi\nnodes 3\noption members 3\noption window 2\nrequest n1 campaign\nstabilize\n\
                        request n1 propose a\nrequest n1 propose b\nrequest n1 propose c\nstabilize\n\
                        request n1 propose members 1: n1 n2, window 2\nstabilize";
     let new_voters = "protocol lab\nnodes 2\noption members 1\noption window 1\ndisk at-once\nloopback at-once\n\
                       request n1 campaign\nrequest n1 propose members 1: n2, window 1\nrequest n1 propose x";
     let early_read = "protocol lab\nnodes 3\ndisk at-once\nloopback at-once\nrequest n1 campaign\nstabilize\n\
                       request n1 propose x\nstabilize\nrequest n2 campaign\ndeliver\ndeliver\nrequest n2 read 1";
-    let probes = "protocol raft\nnodes 3\ndisk at-once\nloopback at-once\nrequest n1 campaign\nstabilize\n\
+    let ignored_probes = "protocol raft\nnodes 3\ndisk at-once\nloopback at-once\nrequest n1 campaign\nstabilize\n\
                   request n1 propose a\ndeliver n1 n2\nfire n3 Election\nduplicate n3 n2\ndeliver n3 n1\n\
                   fire n2 Suspicion\ndeliver n3 n2";
-    let inline_scripts = [reconfigure, new_voters, early_read, probes].map(str::to_owned);
+
+    let inline_scripts = [reconfiguration, new_voters, early_read, ignored_probes].map(str::to_owned);
     let scripts = fresh_clusters.chain(mutant_scripts).chain(small_scripts).chain(inline_scripts);
 
     let mut checked_patterns = BTreeSet::new();
@@ -43,28 +46,29 @@ fn every_reason_given_for_a_log_is_true() {
             play_and_check(&script, Random::new(index * RUNS_PER_SCRIPT + seed), &mut checked_patterns);
         }
     }
-    for (wrong_rule, seed) in WRONG.iter().zip(0..) {
-        play_and_check(wrong_rule.script, Random::new(seed), &mut checked_patterns);
+    for (incorrect_rule, seed) in WRONG.iter().zip(0..) {
+        play_and_check(incorrect_rule.script, Random::new(seed), &mut checked_patterns);
     }
 
     let patterns = REASONS.iter().map(|(pattern, _)| pattern);
-    let missing: Vec<_> = patterns.filter(|pattern| !checked_patterns.contains(*pattern)).collect();
-    assert!(missing.is_empty(), "no run gives {missing:#?}");
+    let unchecked_patterns: Vec<_> = patterns.filter(|pattern| !checked_patterns.contains(*pattern)).collect();
+    assert!(unchecked_patterns.is_empty(), "no run gives {unchecked_patterns:#?}");
 }
 
 /// Plays `script` followed by up to 50 random steps, and checks every reason that the page gives. Adds the patterns of
 /// those reasons to `checked_patterns`.
 fn play_and_check(script: &str, mut random: Random, checked_patterns: &mut BTreeSet<&'static str>) {
-    let Answer { head, commands, mut view, .. } = Replay::new(OFFER).show(script, Some(0), &[]).expect(script);
+    let Answer { head: header, commands, mut view, .. } = Replay::new(OFFER).show(script, Some(0), &[]).expect(script);
     let has_bug = view.broken_rule.is_some();
-    let mut board = board(&head).expect("a board");
+    let mut board = board(&header).expect("a board");
+
     let mut facts = Facts {
         node_count: view.nodes.len(),
-        has_instant_loopback: head.contains("loopback at-once"),
+        has_instant_loopback: header.contains("loopback at-once"),
         ..Facts::default()
     };
-    facts.lines.extend(head.lines().filter(|line| line.starts_with("option")).map(str::to_owned));
-    let mut transcript = head;
+    facts.lines.extend(header.lines().filter(|line| line.starts_with("option")).map(str::to_owned));
+    let mut transcript = header;
 
     for step in 0..commands.len() + 50 {
         let command = match commands.get(step) {
@@ -86,17 +90,10 @@ fn play_and_check(script: &str, mut random: Random, checked_patterns: &mut BTree
 
         for reason in &view.reasons {
             // A buggy node's action may not follow from the facts, so the page must not claim that it does.
-            assert!(
-                !has_bug || !reason.contains(", so ") || reason.contains(" skips "),
-                "a cause is claimed: {reason}"
-            );
+            let claims_a_cause = reason.contains(", so ") && !reason.contains(" skips ");
+            assert!(!(has_bug && claims_a_cause), "a cause is claimed: {reason}");
 
-            let normalised = reason.replace(", and ", ", so ");
-            let verdict = REASONS
-                .iter()
-                .find_map(|(pattern, check)| Some((pattern, check(&facts, &match_pattern(pattern, &normalised)?))));
-            let Some((pattern, true)) = verdict else { panic!("{reason}\n{verdict:?}\n{transcript}") };
-            checked_patterns.insert(pattern);
+            checked_patterns.insert(check_reason(&facts, reason, &transcript));
         }
 
         let learn_reasons = view.reasons.iter().filter(|reason| reason.contains(" in the same ballot "));
@@ -104,6 +101,20 @@ fn play_and_check(script: &str, mut random: Random, checked_patterns: &mut BTree
             !command.starts_with("deliver n") || learn_reasons.count() <= 1,
             "one message gives one sentence\n{transcript}"
         );
+    }
+}
+
+/// Asserts that `reason` matches a pattern in [`REASONS`] and passes its check. Returns that pattern.
+fn check_reason(facts: &Facts, reason: &str, transcript: &str) -> &'static str {
+    let normalised = reason.replace(", and ", ", so ");
+    let verdict = REASONS.iter().find_map(|(pattern, check)| {
+        let captures = match_pattern(pattern, &normalised)?;
+        Some((*pattern, check(facts, &captures)))
+    });
+
+    match verdict {
+        Some((pattern, is_true)) if is_true => pattern,
+        _ => panic!("{reason}\n{verdict:?}\n{transcript}"),
     }
 }
 
@@ -120,19 +131,20 @@ fn random_command(view: &View, random: &mut Random) -> String {
     let mut commands = offered_commands(view);
     commands
         .retain(|command| !command.starts_with("lose") && !command.starts_with("cut") && !command.contains("members"));
-    let containing = |keywords: &[&str]| {
+    let commands_containing = |keywords: &[&str]| {
         commands.iter().filter(|command| keywords.iter().any(|keyword| command.contains(keyword))).cloned().collect()
     };
 
+    // The width of each range is its chance out of 16. With no candidates, any command may be picked.
     let candidates: Vec<String> = match random.next() % 16 {
         0..3 if view.nodes.iter().any(|node| node.up) => {
             client_requests.map(|request| format!("request {} {request}", client.node)).into()
         }
-        3 => containing(&["campaign", "restart"]),
-        4 => containing(&["Heartbeat"]),
-        5..7 => containing(&["drop"]),
+        3 => commands_containing(&["campaign", "restart"]),
+        4 => commands_containing(&["Heartbeat"]),
+        5..7 => commands_containing(&["drop"]),
         7..10 => ["deliver", "sync", "stabilize"].map(str::to_owned).into(),
-        10..15 => containing(&["deliver", "sync"]),
+        10..15 => commands_containing(&["deliver", "sync"]),
         _ => Vec::new(),
     };
     random.pick(if candidates.is_empty() { commands } else { candidates })
@@ -148,7 +160,13 @@ fn match_pattern<'a>(pattern: &str, text: &'a str) -> Option<Vec<&'a str>> {
         // The pattern's final full stop must not match the dot in a ballot such as `b1.2`.
         let is_real_match =
             |(offset, _): &(usize, &str)| literal != "." || !rest[offset + 1..].starts_with(char::is_numeric);
-        let end = if literal.is_empty() { rest.len() } else { rest.match_indices(literal).find(is_real_match)?.0 };
+        let end = if literal.is_empty() {
+            rest.len()
+        } else {
+            let (literal_start, _) = rest.match_indices(literal).find(is_real_match)?;
+            literal_start
+        };
+
         let capture = &rest[..end];
         rest = &rest[end + literal.len()..];
         Some(capture)
@@ -175,7 +193,7 @@ fn zip_slots_and_values<'a>(slots: &'a str, values: &'a str) -> impl Iterator<It
 }
 
 /// Returns the numbers in a slot (`s3`), ballot (`b1.2`), term (`t2`) or command ID (`A1`), for use in comparisons.
-fn rank(word: &str) -> Vec<u64> {
+fn sort_key(word: &str) -> Vec<u64> {
     word[1..].split('.').map(|number| number.parse().expect(word)).collect()
 }
 
@@ -196,13 +214,14 @@ struct Facts {
 
 impl Facts {
     /// Records `command` and its effects, given the view before it.
-    fn record(&mut self, before: &View, command: &str, effects: &[String]) {
+    fn record(&mut self, previous_view: &View, command: &str, effects: &[String]) {
         self.last_command_start = self.lines.len();
-        self.leaders = before.nodes.iter().filter(|node| node.leads.is_some()).map(|node| node.name.clone()).collect();
+        self.leaders =
+            previous_view.nodes.iter().filter(|node| node.leads.is_some()).map(|node| node.name.clone()).collect();
         self.lines.push(command.to_owned());
 
         let delivered_name = command.strip_prefix("deliver ").or_else(|| command.strip_prefix("duplicate "));
-        if let Some(message) = before.messages.iter().find(|message| delivered_name == Some(&message.name)) {
+        if let Some(message) = previous_view.messages.iter().find(|message| delivered_name == Some(&message.name)) {
             self.lines.push(format!("{} ← {} {}", message.to, message.from, message.text));
         }
 
@@ -267,32 +286,35 @@ impl Facts {
 
     /// Checks a reason that names the highest vote in the promises. The reason must have the qualifier `that n1 has
     /// counted` exactly if some promise reports an even higher vote.
-    fn is_highest_vote(&self, captures: &[&str], proposed: &str) -> bool {
+    fn is_highest_vote(&self, captures: &[&str], proposed_value: &str) -> bool {
         let [slot, qualifier, value, ballot, voter, leader] = unpack(captures);
-        self.reported_votes(leader, slot, proposed).is_some_and(|votes| {
-            votes.contains(&[ballot, value, voter])
-                && votes.iter().all(|[other_ballot, ..]| rank(other_ballot) <= rank(ballot)) == qualifier.is_empty()
-        })
+        let Some(votes) = self.reported_votes(leader, slot, proposed_value) else { return false };
+        if !votes.contains(&[ballot, value, voter]) {
+            return false;
+        }
+
+        let is_highest = votes.iter().all(|[other_ballot, ..]| sort_key(other_ballot) <= sort_key(ballot));
+        is_highest == qualifier.is_empty()
     }
 
     /// Returns whether `voters` are a majority, and `leader` has received all their votes for one proposal of `value`.
     fn has_majority_of_votes(&self, leader: &str, voters: &str, value: &str, slot: &str) -> bool {
-        let member_count = self
-            .find_all("option members _")
-            .first()
-            .map_or(self.node_count, |(_, captures)| captures[0].parse().expect("a number"));
+        let member_count = match self.find_all("option members _").first() {
+            Some((_, captures)) => captures[0].parse().expect("a number"),
+            None => self.node_count,
+        };
         let is_majority = 2 * list_items(voters).count() > member_count;
 
         let proposals = self.find_all(&format!("{leader} → _ Accept _ {slot} {value}"));
-        is_majority
-            && proposals.iter().any(|(_, proposal)| {
-                let [_recipients, ballot] = unpack(proposal);
-                list_items(voters)
-                    .all(|voter| self.ever_happened(&format!("{leader} ← {voter} Accepted {ballot} {slot}")))
-            })
+        let has_all_votes = |proposal: &[&str]| {
+            let [_recipients, ballot] = unpack(proposal);
+            list_items(voters).all(|voter| self.ever_happened(&format!("{leader} ← {voter} Accepted {ballot} {slot}")))
+        };
+        is_majority && proposals.iter().any(|(_, proposal)| has_all_votes(proposal))
     }
 
-    /// Returns whether `node` has just received a message of this kind from `sender` and didn't reply `Willing`.
+    /// Returns whether `node` has just received a message of this kind from `sender` and didn't reply `Willing`, which
+    /// would support the sender's election.
     fn just_ignored(&self, node: &str, sender: &str, kind: &str) -> bool {
         self.just_happened(&format!("{node} ← {sender} {kind}"))
             && !self.just_happened(&format!("{node} → {sender} Willing"))
@@ -307,16 +329,16 @@ impl Facts {
     fn just_learned_from_mark(&self, captures: &[&str], ballot: &str, slot: &str, value: &str) -> bool {
         let [leader, mark, follower] = unpack(captures);
         self.just_happened(&format!("{follower} ← {leader} _ {ballot}_chosen below {mark}"))
-            && rank(slot) < rank(mark)
+            && sort_key(slot) < sort_key(mark)
             && self.just_happened(&format!("{follower} {slot} is {value}"))
     }
 
-    /// Returns the slots and values that `node` delivered from its last crash up to and including the line `end`.
-    fn delivered_until(&self, node: &str, end: usize) -> Vec<(String, &str)> {
+    /// Returns the slots and values that `node` delivered from its last crash up to and including `last_line`.
+    fn delivered_until(&self, node: &str, last_line: usize) -> Vec<(String, &str)> {
         let last_crash = self.last_index(&format!("crash {node}")).unwrap_or(0);
         self.find_all(&format!("{node} s_ is _"))
             .into_iter()
-            .filter(|(index, _)| (last_crash..=end).contains(index))
+            .filter(|(index, _)| (last_crash..=last_line).contains(index))
             .map(|(_, captures)| {
                 let [slot_number, value] = unpack(&captures);
                 (format!("s{slot_number}"), value)
@@ -347,14 +369,15 @@ impl Facts {
             let mut text = String::new();
             let mut responses = BTreeMap::new();
             let mut highest_id = Vec::new();
+
             for (_, value) in self.delivered_until(node, end) {
                 match value.split_once(':') {
                     _ if value == "no-op" || value.contains(' ') => {} // a no-op or a membership change
                     None => text += value,
-                    Some((id, _)) if rank(id) <= highest_id => {} // a duplicate
+                    Some((id, _)) if sort_key(id) <= highest_id => {} // a duplicate
                     Some((id, letter)) => {
                         text += letter;
-                        highest_id = rank(id);
+                        highest_id = sort_key(id);
                         responses.insert(value, text.clone());
                     }
                 }
@@ -394,11 +417,11 @@ const REASONS: [(&str, Check); 28] = [
         // A membership change takes effect `window` slots after its own slot.
         let effective_slot = |change: &[&str]| {
             let [_node, change_slot, _members, window] = unpack(change);
-            rank(&format!("s{change_slot}.{window}")).iter().sum::<u64>()
+            sort_key(&format!("s{change_slot}.{window}")).iter().sum::<u64>()
         };
         let changes = facts.find_all("_ s_ is members _, window _");
         facts.just_proposed(leader, slot, "no-op")
-            && changes.iter().any(|(_, change)| rank(takeover_slot) == [effective_slot(change)])
+            && changes.iter().any(|(_, change)| sort_key(takeover_slot) == [effective_slot(change)])
     }),
     ("_ proposes a membership change in _,", |facts, captures| {
         let [leader, slot] = unpack(captures);
@@ -428,7 +451,7 @@ const REASONS: [(&str, Check); 28] = [
     }),
     ("_ has _ _, so it refuses _'s _ in _.", |facts, captures| {
         let [node, _verb, promised, sender, kind, ballot] = unpack(captures);
-        rank(ballot) < rank(promised)
+        sort_key(ballot) < sort_key(promised)
             && facts.just_happened(&format!("{node} ← {sender} {kind} {ballot}"))
             && facts.just_happened(&format!("{node} → {sender} Refused_ for {promised}"))
     }),
@@ -441,7 +464,7 @@ const REASONS: [(&str, Check); 28] = [
     ("_ has votes from a quorum (_) for _ in _, but it hasn't executed _ yet.", |facts, captures| {
         let [leader, voters, value, slot, missing_slot] = unpack(captures);
         facts.has_majority_of_votes(leader, voters, value, slot)
-            && rank(missing_slot) < rank(slot)
+            && sort_key(missing_slot) < sort_key(slot)
             && !facts.has_delivered(leader, missing_slot)
     }),
     ("_ reports that all slots below _ are chosen, so _ learns what it has stored in _: _.", |facts, captures| {
@@ -482,14 +505,14 @@ const REASONS: [(&str, Check); 28] = [
             let [_leader, _mark, follower, value, slot, vote_ballot, leader_ballot] = unpack(captures);
             facts.just_learned_from_mark(captures, leader_ballot, slot, value)
                 && facts.has_voted(follower, vote_ballot, slot, value)
-                && rank(vote_ballot) < rank(leader_ballot)
+                && sort_key(vote_ballot) < sort_key(leader_ballot)
         },
     ),
     ("_ reports in _ that _ is chosen. _'s vote for _ in _ is from an earlier ballot, so", |facts, captures| {
         let [leader, leader_ballot, slot, follower, value, vote_ballot] = unpack(captures);
         facts.just_happened(&format!("{follower} ← {leader} _ {leader_ballot}_chosen below"))
             && facts.has_voted(follower, vote_ballot, slot, value)
-            && rank(vote_ballot) < rank(leader_ballot)
+            && sort_key(vote_ballot) < sort_key(leader_ballot)
             && !facts.has_delivered(follower, slot)
     }),
     // Skipping and rejecting requests.
@@ -498,7 +521,8 @@ const REASONS: [(&str, Check); 28] = [
         let executed_id = format!("{client}{sequence_number}");
         let log = facts.delivered(node);
         let mut earlier_entries = log.iter().take_while(|(slot, _)| slot != skipped_slot);
-        rank(skipped_id) <= rank(&executed_id) && earlier_entries.any(|(_, value)| value.starts_with(&executed_id))
+        sort_key(skipped_id) <= sort_key(&executed_id)
+            && earlier_entries.any(|(_, value)| value.starts_with(&executed_id))
     }),
     ("_ has been elected but is still taking over the log. It rejects _.", |facts, captures| {
         let [node, request] = unpack(captures);
@@ -511,8 +535,8 @@ const REASONS: [(&str, Check); 28] = [
          for now.",
         |facts, captures| {
             let [leader, slot, open_slot, request] = unpack(captures);
-            let open_slot_number = rank(open_slot)[0];
-            let window = rank(slot)[0] - open_slot_number;
+            let open_slot_number = sort_key(open_slot)[0];
+            let window = sort_key(slot)[0] - open_slot_number;
             facts.delivered(leader).len() as u64 == open_slot_number
                 && facts.ever_happened(&format!("option window {window}"))
                 && facts.just_happened(&format!("{leader} refuses {request}"))

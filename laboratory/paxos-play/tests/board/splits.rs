@@ -26,7 +26,7 @@ impl ClockedRun {
         self.append(&cuts.join("\n"));
     }
 
-    /// Returns the timeline's entries of one kind, such as `cut` or `leader`.
+    /// Returns the timeline's entries (*moments*) of one kind, such as `cut` or `leader`.
     fn moments(&self, kind: &str) -> Vec<&Moment> {
         self.clock().moments.iter().filter(|moment| moment.kind == kind).collect()
     }
@@ -75,16 +75,16 @@ fn partition_times(node_count: usize) -> impl Iterator<Item = u32> {
 
 #[test]
 fn the_timeline_is_accurate_whenever_the_leader_is_cut_off() {
-    for (protocol, node_count, side) in
-        [("multi", 3, "n1"), ("multi", 5, "n1 n2"), ("raft", 3, "n1"), ("raft", 5, "n1 n2")]
-    {
+    let cases = [("multi", 3, "n1"), ("multi", 5, "n1 n2"), ("raft", 3, "n1"), ("raft", 5, "n1 n2")];
+    for (protocol, node_count, side) in cases {
         let mut leader_overlaps = 0;
         let mut lost_commands = 0;
+
         for partition_time in partition_times(node_count) {
             let mut run = ClockedRun::with_leader(protocol, node_count);
             run.wait(partition_time);
             run.partition(side);
-            let partition_offset = run.script.len();
+            let script_len_at_partition = run.script.len();
             run.assert_down("wins an election");
 
             run.wait(700);
@@ -104,8 +104,12 @@ fn the_timeline_is_accurate_whenever_the_leader_is_cut_off() {
             // Client A is stuck with the old leader, while client B is served by the majority.
             let other_side = if node_count == 5 { "n3 n4 n5" } else { "n2 n3" };
             assert_eq!(run.client_states(), [format!("A true at {side}"), format!("B false at {other_side}")]);
-            for request in run.script[partition_offset..].lines().filter_map(|line| line.strip_prefix("request ")) {
-                assert_eq!(side.contains(&request[..2]), request.contains(" A"), "{request} crosses the cut");
+            for request in
+                run.script[script_len_at_partition..].lines().filter_map(|line| line.strip_prefix("request "))
+            {
+                let target_node = &request[..2];
+                let is_from_client_a = request.contains(" A");
+                assert_eq!(side.contains(target_node), is_from_client_a, "{request} crosses the cut");
             }
 
             run.apply("heal");
@@ -117,9 +121,10 @@ fn the_timeline_is_accurate_whenever_the_leader_is_cut_off() {
 
             // Client A's last command is either lost and retried, or chosen twice and skipped the second time. The
             // latter happens only if the command crossed the network before the partition.
-            let [lost, skipped] = ["were too few", "so it skips A"].map(|phrase| timeline.matches(phrase).count());
-            assert!(matches!((lost, skipped), (1, 0) | (0, 1)), "{timeline}");
-            lost_commands += lost;
+            let [lost_count, skipped_count] =
+                ["were too few", "so it skips A"].map(|phrase| timeline.matches(phrase).count());
+            assert!(matches!((lost_count, skipped_count), (1, 0) | (0, 1)), "{timeline}");
+            lost_commands += lost_count;
             leader_overlaps += check_announced_leaders(&run, protocol);
         }
 
@@ -130,13 +135,14 @@ fn the_timeline_is_accurate_whenever_the_leader_is_cut_off() {
 /// Asserts that the timeline announces the same leaders as the output of `paxos run`. Returns how many times a node
 /// became leader while another still considered itself the leader.
 fn check_announced_leaders(run: &ClockedRun, protocol: &str) -> usize {
-    let mut elected = Vec::new();
+    let mut elected_leaders = Vec::new();
     let mut current_leaders = BTreeSet::new();
     let mut overlaps = 0;
+
     for line in crate::replay_in_world(protocol, &run.script) {
         match line.split_whitespace().collect::<Vec<_>>()[..] {
             ["output", node, "leads", ..] => {
-                elected.push(node.to_owned());
+                elected_leaders.push(node.to_owned());
                 current_leaders.insert(node.to_owned());
                 overlaps += usize::from(current_leaders.len() > 1);
             }
@@ -146,12 +152,14 @@ fn check_announced_leaders(run: &ClockedRun, protocol: &str) -> usize {
     }
 
     // Each announcement starts with the leader's two-character name.
-    let announced: Vec<&str> = run.moments("leader").iter().map(|moment| &moment.text[..2]).collect();
-    assert_eq!(announced, elected, "{}", run.timeline());
-    assert_eq!(run.moments("rivals").len(), overlaps, "{}", run.timeline());
-    assert!(
-        run.moments("rivals").iter().all(|moment| moment.text.contains("Only n") && !moment.text.contains("Only n1"))
-    );
+    let announced_leaders: Vec<&str> = run.moments("leader").iter().map(|moment| &moment.text[..2]).collect();
+    assert_eq!(announced_leaders, elected_leaders, "{}", run.timeline());
+
+    // A `rivals` moment reports two leaders at once. It must never name the old leader n1 as the real one.
+    let rival_moments = run.moments("rivals");
+    assert_eq!(rival_moments.len(), overlaps, "{}", run.timeline());
+    assert!(rival_moments.iter().all(|moment| moment.text.contains("Only n") && !moment.text.contains("Only n1")));
+
     overlaps
 }
 
@@ -171,7 +179,9 @@ fn a_leader_with_a_majority_keeps_serving_while_the_minoritys_client_waits() {
         run.apply("heal");
         run.wait(200);
         assert!(run.timeline().contains("Client B gets the response to B1:g"), "{}", run.timeline());
-        assert!(run.clock().outages.is_empty() && run.view.sides.is_empty() && run.client_states().len() == 1);
+        assert!(run.clock().outages.is_empty());
+        assert!(run.view.sides.is_empty());
+        assert_eq!(run.client_states().len(), 1);
     }
 }
 
@@ -327,17 +337,16 @@ fn similar_entries_are_merged_and_lagging_followers_are_named() {
     run.timing = Timing { timeout: 20, delay: 15 };
     run.apply("crash n1");
     run.wait(600);
+
     let needless_elections = run.moments("needless");
-    assert!(
-        needless_elections.len() <= 6 && needless_elections.iter().map(|moment| moment.times).sum::<usize>() > 10,
-        "{}",
-        run.timeline()
-    );
+    let election_count: usize = needless_elections.iter().map(|moment| moment.times).sum();
+    assert!(needless_elections.len() <= 6 && election_count > 10, "{}", run.timeline());
 
     let mut run = ClockedRun::with_leader("raft", 5);
     run.partition("n1 n2");
     run.wait(1_200);
     assert_eq!(run.timeline().matches("can't reach a majority").count(), 1, "{}", run.timeline());
+
     run.apply("heal");
     assert!(run.clock().status.contains("n1 and n2 must still catch up"), "{}", run.clock().status);
 }
@@ -352,12 +361,11 @@ fn a_sides_verdict_respects_the_clusters_quorums_and_voters() {
         run.partition("n1 n2");
         run.wait(600);
 
-        let sides = run
-            .view
-            .sides
-            .iter()
-            .map(|side| format!("{}: {}", side.count, side.verdict.as_deref().unwrap_or_default()));
-        assert_eq!(sides.collect::<Vec<_>>(), expected);
+        let mut verdicts = Vec::new();
+        for side in &run.view.sides {
+            verdicts.push(format!("{}: {}", side.count, side.verdict.as_deref().unwrap_or_default()));
+        }
+        assert_eq!(verdicts, expected);
         assert!(run.clock().outages.is_empty(), "{}", run.timeline());
     }
 }
@@ -371,12 +379,13 @@ fn no_request_crosses_a_random_partition() {
 
         for _ in 0..6 {
             run.apply("heal");
-            run.partition(&random.pick(["n1", "n3", "n1 n2", "n2 n5", "n3 n4"].map(str::to_owned).into()));
+            let side_choices = ["n1", "n3", "n1 n2", "n2 n5", "n3 n4"].map(str::to_owned);
+            run.partition(&random.pick(side_choices.into()));
             if random.next().is_multiple_of(3) {
                 run.apply("cut n5");
             }
 
-            let partition_offset = run.script.len();
+            let script_len_at_partition = run.script.len();
             let clients = run.view.client.clone().expect("a client").callers;
             let sides: BTreeSet<String> = clients.iter().map(|client| client.side.join(" ")).collect();
             assert_eq!(sides.len(), run.view.sides.len(), "each side has a client");
@@ -384,9 +393,12 @@ fn no_request_crosses_a_random_partition() {
                 clients.iter().map(|client| (client.name, client.side.join(" "))).collect();
 
             run.wait(20 + random.next() as u32 % 400);
-            for request in run.script[partition_offset..].lines().filter_map(|line| line.strip_prefix("request ")) {
+            for request in
+                run.script[script_len_at_partition..].lines().filter_map(|line| line.strip_prefix("request "))
+            {
                 let client = request.chars().find(char::is_ascii_uppercase).expect("a client");
-                assert!(side_of_client[&client].contains(&request[..2]), "{request} crosses a cut\n{}", run.script);
+                let target_node = &request[..2];
+                assert!(side_of_client[&client].contains(target_node), "{request} crosses a cut\n{}", run.script);
             }
         }
 

@@ -19,12 +19,11 @@ fn every_colour_contrasts_with_the_background() {
 /// Colours that still look similar can be told apart by their markers.
 #[test]
 fn no_two_colours_look_alike_with_any_colour_blindness() {
-    for (palette, _) in THEMES {
+    for (palette, _background) in THEMES {
         for (index, first) in palette.iter().enumerate() {
             for second in &palette[..index] {
                 for (vision, matrix) in VISION_MATRICES {
-                    let [a, b] = [first, second].map(|colour| to_oklab(simulate_vision(linear_rgb(colour), matrix)));
-                    let distance = (0..3).map(|axis| (a[axis] - b[axis]).powi(2)).sum::<f64>().sqrt();
+                    let distance = perceived_distance(first, second, matrix);
                     assert!(distance >= 0.07, "{first} and {second}, {vision}: {distance:.3}");
                 }
             }
@@ -32,10 +31,17 @@ fn no_two_colours_look_alike_with_any_colour_blindness() {
     }
 }
 
+/// Returns the Oklab distance between two colours, as seen with one of the [`VISION_MATRICES`].
+fn perceived_distance(first: &str, second: &str, matrix: [[f64; 3]; 3]) -> f64 {
+    let [first_lab, second_lab] = [first, second].map(|colour| to_oklab(simulate_vision(linear_rgb(colour), matrix)));
+    (0..3).map(|axis| (first_lab[axis] - second_lab[axis]).powi(2)).sum::<f64>().sqrt()
+}
+
 /// Returns the contrast ratio of two colours, as WCAG defines it.
 fn contrast_ratio(first: &str, second: &str) -> f64 {
-    let (a, b) = (relative_luminance(first) + 0.05, relative_luminance(second) + 0.05);
-    a.max(b) / a.min(b)
+    let first_luminance = relative_luminance(first) + 0.05;
+    let second_luminance = relative_luminance(second) + 0.05;
+    first_luminance.max(second_luminance) / first_luminance.min(second_luminance)
 }
 
 fn relative_luminance(colour: &str) -> f64 {

@@ -10,8 +10,8 @@ use paxos_plot::{Axis, Bar, Bars, Chart, Curve, Curves, Figure, Line, Point, Rep
 #[test]
 fn figures_match_their_golden_files() {
     for name in ["curves", "bars"] {
-        // Put each element on its own line, so that diffs are easy to read.
         let path = format!("tests/golden/{name}.svg");
+        // Put each element on its own line, so that diffs are easy to read.
         let svg = load_sample(name).svg().replace("><", ">\n<") + "\n";
 
         if env::var_os("UPDATE_GOLDEN").is_some() {
@@ -99,8 +99,10 @@ fn assert_escaped(markup: &str) {
 fn values_that_cannot_be_drawn_are_omitted_and_counted() {
     let points = vec![Point::exact(1.0, 1.0), Point::exact(2.0, f64::NAN), Point::exact(f64::INFINITY, 1.0)];
     assert!(line_chart(points).svg().contains("2 values are left out"));
+
     let point_with_nan_bound = Point { x: 1.0, y: 1.0, low: f64::NAN, high: 2.0 };
     assert!(line_chart(vec![point_with_nan_bound]).svg().contains("1 value is left out"));
+
     assert!(!line_chart(vec![Point::exact(1.0, 1.0)]).svg().contains("left out"));
 
     // A logarithmic axis can't show zero.
@@ -119,18 +121,20 @@ fn values_that_cannot_be_drawn_are_omitted_and_counted() {
 
 #[test]
 fn a_line_is_widened_if_another_would_hide_it() {
-    let with_slope = |slope: f64| measured_curve((1..9).map(f64::from).map(|x| Point::exact(x, slope * x)).collect());
+    let curve_with_slope =
+        |slope: f64| measured_curve((1..9).map(f64::from).map(|x| Point::exact(x, slope * x)).collect());
     let svg_with_second_slope = |slope| {
-        let curves = vec![with_slope(1.0), with_slope(slope)];
+        let curves = vec![curve_with_slope(1.0), curve_with_slope(slope)];
         figure_with(Chart::Curves(Curves { curves, ..Curves::default() })).svg()
     };
+
     let note = "Where lines coincide, the line behind is drawn wider.";
 
-    let coinciding = svg_with_second_slope(1.0);
-    assert!(coinciding.contains("line under1 h0") && coinciding.contains(note));
+    let coinciding_svg = svg_with_second_slope(1.0);
+    assert!(coinciding_svg.contains("line under1 h0") && coinciding_svg.contains(note));
 
-    let diverging = svg_with_second_slope(2.0);
-    assert!(!diverging.contains("line under1 h0") && !diverging.contains(note));
+    let diverging_svg = svg_with_second_slope(2.0);
+    assert!(!diverging_svg.contains("line under1 h0") && !diverging_svg.contains(note));
 }
 
 #[test]
