@@ -40,8 +40,9 @@ pub(crate) fn run(root: &Path, tag: Option<&str>) -> Result<()> {
     let unpack_dir = tempfile::tempdir()?;
     // Pass the archive on stdin, because GNU tar would mistake the drive letter in a Windows path for a host name.
     execute(Command::new("tar").args(["-xzf", "-"]).stdin(fs::File::open(&archive)?).current_dir(&unpack_dir))?;
-    smoke_test(&unpack_dir.path().join(&archive_name), tag.is_some())
-        .context("the packaged program failed its test")?;
+
+    let is_release = tag.is_some();
+    smoke_test(&unpack_dir.path().join(&archive_name), is_release).context("the packaged program failed its test")?;
 
     println!("Created and tested {}.", archive.display());
     Ok(())
@@ -67,10 +68,8 @@ fn write_archive(root: &Path, name: &str) -> Result<PathBuf> {
     fs::copy(root.join("target/release").join(&binary_name), package_dir.join(&binary_name))
         .context("cannot copy the `paxos` binary")?;
 
-    for file in files::read_all(root)?
-        .iter()
-        .filter(|file| DOCUMENT_PREFIXES.iter().any(|prefix| file.path.starts_with(prefix)))
-    {
+    let is_document = |path: &str| DOCUMENT_PREFIXES.iter().any(|prefix| path.starts_with(prefix));
+    for file in files::read_all(root)?.iter().filter(|file| is_document(&file.path)) {
         let destination = package_dir.join(&file.path);
         fs::create_dir_all(destination.parent().unwrap_or(&package_dir))?;
         fs::copy(root.join(&file.path), destination).with_context(|| format!("cannot copy {}", file.path))?;
@@ -79,9 +78,9 @@ fn write_archive(root: &Path, name: &str) -> Result<PathBuf> {
 
     let file_name = format!("{name}.tar.gz");
     // Without `COPYFILE_DISABLE`, tar on macOS adds an extra file with the attributes of each file.
-    execute(
-        Command::new("tar").args(["-czf", &file_name, name]).env("COPYFILE_DISABLE", "1").current_dir(&staging_dir),
-    )?;
+    let mut tar = Command::new("tar");
+    tar.args(["-czf", &file_name, name]).env("COPYFILE_DISABLE", "1").current_dir(&staging_dir);
+    execute(&mut tar)?;
 
     let bytes = fs::read(staging_dir.path().join(&file_name))?;
     let output_dir = root.join("target/archive");
@@ -91,7 +90,8 @@ fn write_archive(root: &Path, name: &str) -> Result<PathBuf> {
     fs::create_dir_all(&output_dir)?;
 
     // `sha256sum --check` reads this format.
-    fs::write(output_dir.join(format!("{file_name}.sha256")), format!("{:x}  {file_name}\n", Sha256::digest(&bytes)))?;
+    let checksum_line = format!("{:x}  {file_name}\n", Sha256::digest(&bytes));
+    fs::write(output_dir.join(format!("{file_name}.sha256")), checksum_line)?;
     fs::write(output_dir.join(&file_name), bytes)?;
     Ok(output_dir.join(file_name))
 }
@@ -109,8 +109,9 @@ fn smoke_test(dir: &Path, is_release: bool) -> Result<()> {
 
     let version = capture_stdout(&mut paxos("--version"))?;
     print!("{version}");
+    let names_clean_commit = version.contains('(') && !version.contains("-dirty");
     ensure!(
-        !is_release || version.contains('(') && !version.contains("-dirty"),
+        !is_release || names_clean_commit,
         "`paxos --version` reports uncommitted changes or no commit at all\n\
          help: build a release from a clean git checkout"
     );
@@ -125,6 +126,7 @@ fn smoke_test(dir: &Path, is_release: bool) -> Result<()> {
     let backup_finished =
         poll_until(|| Ok(cluster.try_wait()?.is_some() || wait_for_success(paxos("etcd backup saved").spawn()?)?));
     drop(cluster.stdin.take()); // stops the cluster
+
     ensure!(
         wait_for_success(cluster)? && backup_finished? && dir.join("saved").exists(),
         "`paxos etcd` or `paxos etcd backup` failed or timed out"

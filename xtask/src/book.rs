@@ -1,4 +1,5 @@
-//! `cargo xtask book`: builds the book with a pinned version of mdbook.
+//! `cargo xtask book`: builds the book with a pinned version of mdbook, then adds the essay, the source files that the
+//! book links to, and the interactive `paxos play` page.
 //!
 //! Cargo can't fetch mdbook as a dependency, because it is a program. This command looks for it in `target/tools` and
 //! then on the `PATH`. If mdbook is missing, the command installs it into `target/tools`, from conda-forge if
@@ -23,9 +24,13 @@ pub(crate) fn run(root: &Path) -> Result<()> {
 /// Builds the book. Returns the path of its interactive `paxos play` page, or `None` if this machine can't build that
 /// page.
 pub(crate) fn build(root: &Path) -> Result<Option<PathBuf>> {
-    let mdbook = find_mdbook(root).map_or_else(|| install_mdbook(root), Ok)?;
+    let mdbook = match find_mdbook(root) {
+        Some(mdbook) => mdbook,
+        None => install_mdbook(root)?,
+    };
     execute(Command::new(mdbook).args(["build", "docs"]).current_dir(root))
         .context("cannot build the book (see mdbook's output above)")?;
+
     add_essay(root)?;
     add_linked_files(root)?;
     add_play_page(root)
@@ -67,17 +72,8 @@ fn add_linked_files(root: &Path) -> Result<()> {
         let path = markdown::resolve("docs/src/", target);
         let file = files::find(&files, &path)
             .with_context(|| format!("the book links to {path}, which doesn't exist or is not a text file"))?;
-        let copy_name = if path == format!("docs/{ESSAY_FILE}") {
-            ESSAY_FILE.to_owned()
-        } else {
-            let escaped_text = file.text.replace('&', "&amp;").replace('<', "&lt;");
-            let copy_name = format!("source-{}.html", path.replace('/', "-"));
-            fs::write(
-                book_dir.join(&copy_name),
-                format!("{SOURCE_PAGE_HEAD}<title>{path}</title><pre>{escaped_text}</pre>"),
-            )?;
-            copy_name
-        };
+        let is_essay = path == format!("docs/{ESSAY_FILE}");
+        let copy_name = if is_essay { ESSAY_FILE.to_owned() } else { write_source_page(&book_dir, &path, &file.text)? };
 
         // mdbook has replaced `.md` with `.html` in every link.
         let built_target = target.strip_suffix(".md").map_or(target.to_owned(), |stem| format!("{stem}.html"));
@@ -90,6 +86,15 @@ fn add_linked_files(root: &Path) -> Result<()> {
         fs::write(book_dir.join(&page.path), &page.text)?;
     }
     Ok(())
+}
+
+/// Writes an HTML page that shows `text`, the contents of the file at `path`. Returns the page's file name.
+fn write_source_page(book_dir: &Path, path: &str, text: &str) -> Result<String> {
+    let escaped_text = text.replace('&', "&amp;").replace('<', "&lt;");
+    let page_name = format!("source-{}.html", path.replace('/', "-"));
+    let html = format!("{SOURCE_PAGE_HEAD}<title>{path}</title><pre>{escaped_text}</pre>");
+    fs::write(book_dir.join(&page_name), html)?;
+    Ok(page_name)
 }
 
 /// Adds the `paxos play` page to the book as a single HTML file, and returns its path.
@@ -138,8 +143,9 @@ fn install_mdbook(root: &Path) -> Result<PathBuf> {
     micromamba
         .args(["create", "--yes", "--quiet", "--override-channels", "--channel", "conda-forge", "--prefix"])
         .arg(root.join(CONDA_DIR));
-    if let Some(mdbook) =
-        micromamba.arg(format!("mdbook={MDBOOK_VERSION}")).output().ok().and_then(|_| find_mdbook(root))
+    micromamba.arg(format!("mdbook={MDBOOK_VERSION}"));
+    if micromamba.output().is_ok()
+        && let Some(mdbook) = find_mdbook(root)
     {
         return Ok(mdbook);
     }

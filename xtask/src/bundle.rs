@@ -14,6 +14,7 @@ use zopfli::{Format, Options};
 /// Returns the bundled HTML. `page_dir` contains the page's source files, and `wasm_path` is the compiled engine.
 pub(crate) fn build(page_dir: &Path, wasm_path: &Path) -> Result<String> {
     let read = |name: &str| fs::read_to_string(page_dir.join(name)).with_context(|| format!("cannot read {name}"));
+
     let mut modules = Vec::new();
     collect_modules("main.js", &read, &mut modules)?;
     let module_functions: Vec<String> = modules.iter().map(|(name, text)| wrap_in_function(name, text)).collect();
@@ -46,6 +47,25 @@ pub(crate) fn build(page_dir: &Path, wasm_path: &Path) -> Result<String> {
 /// Each chunk is prefixed with its original offset and its length, as two little-endian `u32`s. `program.js` uses them
 /// to restore the module.
 fn sort_functions(wasm: &[u8]) -> Option<Vec<u8>> {
+    let boundaries = find_chunk_boundaries(wasm)?;
+
+    let mut chunks = Vec::new();
+    for &[start, end] in boundaries.array_windows() {
+        chunks.push((start, wasm.get(start..end)?));
+    }
+    chunks.sort_by_key(|(_, chunk)| chunk.get(2..)); // skip the length prefix, in which similar functions differ
+
+    let mut sorted_bytes = Vec::new();
+    for (offset, chunk) in chunks {
+        sorted_bytes.extend((offset as u32).to_le_bytes());
+        sorted_bytes.extend((chunk.len() as u32).to_le_bytes());
+        sorted_bytes.extend(chunk);
+    }
+    Some(sorted_bytes)
+}
+
+/// Returns the offsets of the module's start, its function boundaries and its end, or `None` if it is malformed.
+fn find_chunk_boundaries(wasm: &[u8]) -> Option<Vec<usize>> {
     // Returns the LEB128 number at `offset` and the offset after it. Each byte holds seven bits, least significant
     // first, and only the last byte is below 128.
     let read_leb128 = |offset: usize| {
@@ -61,20 +81,10 @@ fn sort_functions(wasm: &[u8]) -> Option<Vec<u8>> {
         .find(|offset| wasm.get(*offset) == Some(&CODE_SECTION_ID))?;
     let (_, contents_start) = read_leb128(code_section + 1)?;
     let (function_count, first_function) = read_leb128(contents_start)?;
+
     let function_boundaries =
         successors(Some(first_function), |offset| skip_length_prefixed(*offset)).take(function_count + 1);
-    let boundaries: Vec<usize> = [0].into_iter().chain(function_boundaries).chain([wasm.len()]).collect();
-
-    let mut chunks = Vec::new();
-    for &[start, end] in boundaries.array_windows() {
-        chunks.push((start, wasm.get(start..end)?));
-    }
-    chunks.sort_by_key(|(_, chunk)| chunk.get(2..)); // skip the length prefix, in which similar functions differ
-
-    let encode_u32 = |value: usize| (value as u32).to_le_bytes();
-    let prefixed_chunks =
-        chunks.into_iter().flat_map(|(offset, chunk)| [&encode_u32(offset), &encode_u32(chunk.len()), chunk].concat());
-    Some(prefixed_chunks.collect())
+    Some([0].into_iter().chain(function_boundaries).chain([wasm.len()]).collect())
 }
 
 fn gzip(bytes: &[u8]) -> Result<Vec<u8>> {
@@ -87,12 +97,19 @@ fn gzip(bytes: &[u8]) -> Result<Vec<u8>> {
 /// Encodes every four bytes as five base-85 digits, like Ascii85, which is 6% shorter than base64. The digits start at
 /// `(`, and `~` replaces `<` so that the text can't close its HTML element. `program.js` decodes it.
 fn encode_base85(bytes: &[u8]) -> String {
-    let digits = bytes.chunks(4).flat_map(|chunk| {
+    let mut text = String::new();
+    for chunk in bytes.chunks(4) {
         // A short final chunk is padded with zeros, and produces only one digit more than it has bytes.
-        let number = (0..4).fold(0, |number, index| number << 8 | u32::from(chunk.get(index).copied().unwrap_or(0)));
-        (0..5).rev().map(move |place| number / 85_u32.pow(place) % 85).take(chunk.len() + 1)
-    });
-    digits.map(|digit| char::from(b'(' + digit as u8)).collect::<String>().replace('<', "~")
+        let mut padded_chunk = [0; 4];
+        padded_chunk[..chunk.len()].copy_from_slice(chunk);
+        let number = u32::from_be_bytes(padded_chunk);
+
+        for place in (0..5).rev().take(chunk.len() + 1) {
+            let digit = number / 85_u32.pow(place) % 85;
+            text.push(char::from(b'(' + digit as u8));
+        }
+    }
+    text.replace('<', "~")
 }
 
 /// Appends the name and source of the module `name` to `modules`, after all the modules that it imports. Does nothing
@@ -123,18 +140,20 @@ fn parse_import(line: &str) -> Option<(&str, &str)> {
 /// `modules` object.
 fn wrap_in_function(name: &str, text: &str) -> String {
     let mut exported_names = Vec::new();
-    let lines = text.lines().map(|line| {
+    let mut body = String::new();
+    for line in text.lines() {
         if let Some((names, module)) = parse_import(line) {
-            return format!("const {names} = modules[\"{module}\"];\n");
+            body += &format!("const {names} = modules[\"{module}\"];\n");
+        } else if let Some(item) = line.strip_prefix("export ") {
+            let is_keyword = |word: &str| ["async", "function", "class", "const"].contains(&word);
+            let item_name = item.split([' ', '(']).find(|word| !is_keyword(word));
+            exported_names.extend(item_name);
+            body += &format!("{item}\n");
+        } else {
+            body += &format!("{line}\n");
         }
-        let Some(item) = line.strip_prefix("export ") else { return format!("{line}\n") };
-        // The exported name is the first word that isn't a keyword.
-        let words = item.split([' ', '(']).filter(|word| !["async", "function", "class", "const"].contains(word));
-        exported_names.extend(words.take(1).map(str::to_owned));
-        format!("{item}\n")
-    });
+    }
 
-    let body: String = lines.collect();
     format!("modules[\"{name}\"] = await (async () => {{\n{body}return {{ {} }};\n}})();\n", exported_names.join(", "))
 }
 

@@ -73,7 +73,11 @@ fn run_stages(root: &Path, suite: Suite, stages: &[Stage]) -> Vec<StepResult> {
     let is_aborted = AtomicBool::new(false);
     let run_steps = |steps: &[Step], mode| {
         let mut results = Vec::new();
-        for step in steps.iter().filter(|step| step.is_in(suite)).take_while(|_| !is_aborted.load(Relaxed)) {
+        for step in steps.iter().filter(|step| step.is_in(suite)) {
+            if is_aborted.load(Relaxed) {
+                break;
+            }
+
             let result = step.run(root, mode);
             is_aborted.fetch_or(aborts_run(&result), Relaxed);
             results.push(result);
@@ -105,17 +109,18 @@ fn format_summary(results: &[StepResult], total_time: Duration) -> String {
 
     let mut text = String::from("\n seconds  CPU seconds  step\n");
     for StepResult { step, elapsed, cpu_time, failures } in results {
-        text +=
-            &format_row(*elapsed, *cpu_time, &format!("{}{step}", if failures.is_empty() { "" } else { "FAILED: " }));
+        let failure_prefix = if failures.is_empty() { "" } else { "FAILED: " };
+        text += &format_row(*elapsed, *cpu_time, &format!("{failure_prefix}{step}"));
     }
-    text += &format_row(total_time, results.iter().map(|result| result.cpu_time).sum(), "total");
+    let total_cpu_time = results.iter().map(|result| result.cpu_time).sum();
+    text += &format_row(total_time, total_cpu_time, "total");
 
-    let failed_steps = results.iter().filter(|result| !result.failures.is_empty()).count();
-    if failed_steps == 0 {
+    let failed_count = results.iter().filter(|result| !result.failures.is_empty()).count();
+    if failed_count == 0 {
         return text + &format!("\n=== all {} steps passed\n", results.len());
     }
 
-    text += &format!("\n=== {failed_steps} of {} steps failed. To rerun only what failed, use:\n", results.len());
+    text += &format!("\n=== {failed_count} of {} steps failed. To rerun only what failed, use:\n", results.len());
     text.extend(results.iter().flat_map(|result| &result.failures).map(|command| format!("{command}\n")));
     if results.iter().any(aborts_run) {
         text += "The build failed, so the remaining steps were skipped.\n";

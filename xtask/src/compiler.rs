@@ -15,9 +15,14 @@ pub(crate) fn find_or_install(targets: &[&str], install_dir: &Path) -> Result<Pa
     let candidates = [PathBuf::from("rustc"), install_dir.join("bin/rustc")];
     let find_compiler =
         || candidates.iter().find(|rustc| targets.iter().all(|target| has_target(rustc, target))).cloned();
-    let add_with_rustup =
-        || execute(Command::new("rustup").args(["target", "add"]).args(targets)).ok().and_then(|()| find_compiler());
-    if let Some(rustc) = find_compiler().or_else(add_with_rustup) {
+    if let Some(rustc) = find_compiler() {
+        return Ok(rustc);
+    }
+
+    let rustup_result = execute(Command::new("rustup").args(["target", "add"]).args(targets));
+    if rustup_result.is_ok()
+        && let Some(rustc) = find_compiler()
+    {
         return Ok(rustc);
     }
 
@@ -25,6 +30,7 @@ pub(crate) fn find_or_install(targets: &[&str], install_dir: &Path) -> Result<Pa
         "Could not add the targets with rustup. Installing Rust {CONDA_RUST_VERSION} from conda-forge into {} instead.",
         install_dir.display()
     );
+
     let help = format!("run `rustup target add {}`, or install micromamba if it is missing", targets.join(" "));
     install_from_conda_forge(targets, install_dir)
         .and_then(|()| find_compiler().context("it is still missing after micromamba has finished"))

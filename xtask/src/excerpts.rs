@@ -12,8 +12,8 @@
 //! comments `ANCHOR: routing` and `ANCHOR_END: routing`. Without `:routing`, it is the whole file. `cargo xtask tidy`
 //! fails if this command would change a page.
 //!
-//! A script records the effects of each command in indented lines. `PATH without effects` leaves those lines out, for
-//! pages that show the run in a figure instead.
+//! A `.script` file describes a simulated run, and lists the effects of each command in indented lines.
+//! `PATH without effects` leaves those lines out, for pages that show the run in a figure instead.
 
 use std::fs;
 use std::path::Path;
@@ -42,8 +42,9 @@ pub(crate) fn run(root: &Path) -> Result<()> {
 
 /// Returns `page` with every excerpt updated from its source file.
 pub(crate) fn refresh(page: &str, files: &[TextFile]) -> Result<String> {
+    let mdbook_includes = ["{{#include", "{{#rustdoc_include", "{{#playground"];
     ensure!(
-        !["{{#include", "{{#rustdoc_include", "{{#playground"].iter().any(|include| page.contains(include)),
+        !mdbook_includes.iter().any(|include| page.contains(include)),
         "mdbook includes are not allowed, because git hosts don't render them. Use the lines \
          `{START_MARKER}PATH:ANCHOR -->` and `{END_MARKER}` instead"
     );
@@ -59,10 +60,12 @@ pub(crate) fn refresh(page: &str, files: &[TextFile]) -> Result<String> {
     for part in parts {
         let source = part.lines().next().and_then(|line| line.strip_suffix(" -->"));
         let source = source.context("the first line of an excerpt must end with ` -->`")?;
-        let (_, rest) = part
+        let (_, text_after_excerpt) = part
             .split_once(END_MARKER)
             .with_context(|| format!("`{END_MARKER}` is missing after the excerpt of {source}"))?;
-        refreshed += &format!("{START_MARKER}{source} -->\n\n{}\n\n{END_MARKER}{rest}", render_excerpt(source, files)?);
+
+        let excerpt = render_excerpt(source, files)?;
+        refreshed += &format!("{START_MARKER}{source} -->\n\n{excerpt}\n\n{END_MARKER}{text_after_excerpt}");
     }
     Ok(refreshed)
 }
@@ -72,11 +75,14 @@ pub(crate) fn without_excerpts(page: &str) -> String {
     page.split(START_MARKER).map(|part| part.split_once(END_MARKER).map_or(part, |(_, rest)| rest)).collect()
 }
 
-/// The Markdown for `PATH`, `PATH:ANCHOR` or `PATH without effects`.
+/// Renders an excerpt as Markdown. `source` is `PATH`, `PATH:ANCHOR` or `PATH without effects`.
 fn render_excerpt(source: &str, files: &[TextFile]) -> Result<String> {
     let hide_effects = source.ends_with(WITHOUT_EFFECTS_SUFFIX);
     let source = source.trim_end_matches(WITHOUT_EFFECTS_SUFFIX);
-    let (path, anchor) = source.split_once(':').map_or((source, None), |(path, anchor)| (path, Some(anchor)));
+    let (path, anchor) = match source.split_once(':') {
+        Some((path, anchor)) => (path, Some(anchor)),
+        None => (source, None),
+    };
     let file = find(files, path)
         .with_context(|| format!("cannot find {path}. An excerpt's path is relative to the workspace root"))?;
 
@@ -101,7 +107,8 @@ fn render_excerpt(source: &str, files: &[TextFile]) -> Result<String> {
 fn extract_passage(file: &TextFile, anchor: Option<&str>) -> Result<String> {
     let mut lines: Vec<&str> = file.text.lines().collect();
     if let Some(anchor) = anchor {
-        match ANCHOR_MARKERS.map(|marker| lines.iter().position(|line| anchor_name(marker, line) == Some(anchor))) {
+        let find_marker = |marker| lines.iter().position(|line| anchor_name(marker, line) == Some(anchor));
+        match ANCHOR_MARKERS.map(find_marker) {
             [Some(start), Some(end)] if start < end => lines = lines[start..end].to_vec(),
             _ => bail!("cannot find `ANCHOR: {anchor}` followed by `ANCHOR_END: {anchor}` in {}", file.path),
         }

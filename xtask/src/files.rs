@@ -55,6 +55,7 @@ fn read_recursively(root: &Path, dir: &Path, files: &mut Vec<TextFile>) -> Resul
     for entry in entries {
         let path = entry.path();
         let name = entry.file_name();
+
         if entry.file_type()?.is_dir() {
             let is_hidden = name.to_string_lossy().starts_with('.');
             let is_build_output =
@@ -65,10 +66,11 @@ fn read_recursively(root: &Path, dir: &Path, files: &mut Vec<TextFile>) -> Resul
             continue;
         }
 
+        let is_image = path.extension().is_some_and(|extension| extension == "png" || extension == "gif");
         match fs::read_to_string(&path) {
             Ok(text) => files.push(TextFile { path: relative_path(root, &path), text }),
             // Images are included without their contents, because pages can link to them.
-            Err(_) if path.extension().is_some_and(|extension| extension == "png" || extension == "gif") => {
+            Err(_) if is_image => {
                 files.push(TextFile { path: relative_path(root, &path), text: String::new() });
             }
             // Skip other binary files. Also skip editors' lock files, which may disappear or be dangling links.

@@ -2,8 +2,7 @@
 //! every platform where the project builds.
 //!
 //! - `tidy` enforces the rules in `ARCHITECTURE.md` that the compiler can't check. These cover dependencies between
-//!   crates and between modules, what the pure crates may contain, file lengths, and the book's excerpts, links, length
-//!   and figures.
+//!   crates and between modules, the protocol crates' purity, file lengths, and the book's excerpts, links and figures.
 //! - `excerpts` copies code, scripts and output from their source files into the book's pages.
 //! - `book` builds the book in `docs/` and installs mdbook, the only tool that this requires.
 //! - `page` checks the `paxos play` page: its types, its style and its behaviour in a browser.
@@ -41,6 +40,7 @@ use anyhow::{Context as _, Result, anyhow, ensure};
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
+
     let result = match arguments.as_slice() {
         ["tidy"] => tidy::run(root()),
         ["excerpts"] => excerpts::run(root()),
@@ -64,7 +64,7 @@ fn main() -> ExitCode {
                 eprintln!("error: invalid arguments `{}`\n", arguments.join(" "));
             }
             eprint!("{USAGE}");
-            return ExitCode::from(2);
+            return ExitCode::from(USAGE_EXIT_CODE);
         }
     };
 
@@ -104,9 +104,9 @@ fn format_count(count: usize, singular: &str, plural: &str) -> String {
 /// Runs a command and returns its stdout, or an error if it fails.
 fn capture_stdout(command: &mut Command) -> Result<String> {
     let program = command.get_program().display().to_string();
-    let finished = command.stderr(Stdio::inherit()).output().with_context(|| format!("cannot start {program}"))?;
-    ensure!(finished.status.success(), "{program} failed ({}); see its output above", finished.status);
-    Ok(String::from_utf8(finished.stdout)?)
+    let output = command.stderr(Stdio::inherit()).output().with_context(|| format!("cannot start {program}"))?;
+    ensure!(output.status.success(), "{program} failed ({}); see its output above", output.status);
+    Ok(String::from_utf8(output.stdout)?)
 }
 
 /// Returns the workspace root. Every command works on the whole workspace, regardless of the current directory.
@@ -117,3 +117,4 @@ fn root() -> &'static Path {
 }
 
 const USAGE: &str = include_str!("usage.txt");
+const USAGE_EXIT_CODE: u8 = 2;

@@ -5,7 +5,9 @@ pub(crate) fn prose_lines(page: &str) -> impl Iterator<Item = &str> {
     let mut in_code_block = false;
     page.lines().filter(move |line| {
         let is_fence = line.trim_start().starts_with("```");
-        in_code_block ^= is_fence;
+        if is_fence {
+            in_code_block = !in_code_block;
+        }
         !in_code_block && !is_fence
     })
 }
@@ -26,10 +28,10 @@ pub(crate) fn heading_ids(page: &str) -> impl Iterator<Item = String> {
     })
 }
 
-/// Resolves `target`, a link in the file `from`, to a path relative to the workspace root.
-pub(crate) fn resolve(from: &str, target: &str) -> String {
-    let mut parts: Vec<&str> = from.split('/').collect();
-    parts.pop();
+/// Resolves `target`, a link in the file at `source_path`, to a path relative to the workspace root.
+pub(crate) fn resolve(source_path: &str, target: &str) -> String {
+    let mut parts: Vec<&str> = source_path.split('/').collect();
+    parts.pop(); // drop the file name
 
     for part in target.split('/') {
         match part {

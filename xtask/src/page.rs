@@ -20,23 +20,22 @@ pub(crate) fn run(root: &Path) -> Result<()> {
     let tools_dir = root.join("target/tools/page");
     std::fs::create_dir_all(&tools_dir).context("cannot create target/tools/page")?;
     let mut npm = Command::new("npm");
-    execute(
-        npm.args(["install", "--silent", "--no-audit", "--no-fund", TYPESCRIPT_PACKAGE, ESLINT_PACKAGE, "--prefix"])
-            .arg(&tools_dir),
-    )?;
+    npm.args(["install", "--silent", "--no-audit", "--no-fund", TYPESCRIPT_PACKAGE, ESLINT_PACKAGE, "--prefix"]);
+    execute(npm.arg(&tools_dir))?;
 
     let play_dir = root.join("laboratory/paxos-play");
-    let tool = |name: &str| Command::new(tools_dir.join("node_modules/.bin").join(name));
-    let type_check_result = execute(tool("tsc").args(["--project", "tsconfig.json"]).current_dir(&play_dir));
+    let tool_command = |name: &str| Command::new(tools_dir.join("node_modules/.bin").join(name));
+    let type_check_result = execute(tool_command("tsc").args(["--project", "tsconfig.json"]).current_dir(&play_dir));
 
-    let sources =
+    let lint_dirs =
         ["laboratory/paxos-play/page", "laboratory/paxos-play/tests", "laboratory/paxos-figures/essay", "docs/theme"];
     let config = ["--config", "laboratory/paxos-play/eslint.config.mjs"];
-    let lint_result = execute(tool("eslint").args(config).args(sources).current_dir(root));
+    let lint_result = execute(tool_command("eslint").args(config).args(lint_dirs).current_dir(root));
 
     let book_result = book::build(root);
     let bundled_page = book_result.as_ref().ok().and_then(Option::as_deref);
     let browser_result = test_in_browser(root, &play_dir, bundled_page);
+
     combine_results([type_check_result, lint_result, book_result.map(drop), browser_result])
 }
 

@@ -27,6 +27,7 @@ pub(crate) fn run(root: &Path, revision: &str, only_library: Option<&str>) -> Re
         "cannot find {} among the libraries released at {revision}",
         only_library.unwrap_or("anything to compare")
     );
+
     for library in &libraries {
         ensure!(
             root.join("crates").join(library).is_dir(),
@@ -34,7 +35,10 @@ pub(crate) fn run(root: &Path, revision: &str, only_library: Option<&str>) -> Re
         );
     }
 
-    let tool = find_tool(root).map_or_else(|| install_tool(root), Ok)?;
+    let tool = match find_tool(root) {
+        Some(tool) => tool,
+        None => install_tool(root)?,
+    };
 
     let baseline = Snapshot::check_out(root, revision)?;
     let current = Snapshot::current(root);
@@ -42,18 +46,13 @@ pub(crate) fn run(root: &Path, revision: &str, only_library: Option<&str>) -> Re
     current.write_rustdoc_json(&libraries)?;
 
     // Compare the features here, because the tool can't see them in rustdoc's JSON.
-    let feature_removals =
-        &baseline.feature_removal_messages(&libraries)? - &current.feature_removal_messages(&libraries)?;
-    let mut breaking_changes: Vec<_> = feature_removals.into_iter().collect();
+    let baseline_features = baseline.feature_removal_messages(&libraries)?;
+    let current_features = current.feature_removal_messages(&libraries)?;
+    let mut breaking_changes: Vec<_> = baseline_features.difference(&current_features).cloned().collect();
 
     for library in &libraries {
         println!("Checking {library}");
-        let mut semver_checks = Command::new(&tool);
-        // Without a release type, the tool would allow any breaking change once the version becomes 0.2.
-        semver_checks.args(["semver-checks", "--release-type", "minor"]);
-        semver_checks.arg("--baseline-rustdoc").arg(baseline.json_path(library));
-        semver_checks.arg("--current-rustdoc").arg(current.json_path(library));
-        if !semver_checks.status().context("cannot start cargo-semver-checks")?.success() {
+        if !is_compatible(&tool, &baseline, &current, library)? {
             breaking_changes.push(format!("{library}: cargo-semver-checks failed (see its output above)"));
         }
     }
@@ -68,6 +67,16 @@ pub(crate) fn run(root: &Path, revision: &str, only_library: Option<&str>) -> Re
     let library_count = format_count(libraries.len(), "library", "libraries");
     println!("cargo-semver-checks found no breaking changes in {library_count} since {revision}.");
     Ok(())
+}
+
+/// Runs cargo-semver-checks on two versions of `library`, and returns whether the check passed.
+fn is_compatible(tool: &Path, baseline: &Snapshot, current: &Snapshot, library: &str) -> Result<bool> {
+    let mut semver_checks = Command::new(tool);
+    // Without a release type, the tool would allow any breaking change once the version becomes 0.2.
+    semver_checks.args(["semver-checks", "--release-type", "minor"]);
+    semver_checks.arg("--baseline-rustdoc").arg(baseline.json_path(library));
+    semver_checks.arg("--current-rustdoc").arg(current.json_path(library));
+    Ok(semver_checks.status().context("cannot start cargo-semver-checks")?.success())
 }
 
 /// Finds cargo-semver-checks version [`TOOL_VERSION`] in `target/tools` or on the `PATH`.
@@ -108,8 +117,9 @@ fn list_libraries(root: &Path, revision: &str) -> Result<Vec<String>> {
     );
 
     let crate_dirs = String::from_utf8_lossy(&listing.stdout);
-    let is_library = |name: &&str| !PROGRAM_CRATES.contains(name) && ![INTERNAL_CRATE, "paxos-tag"].contains(name);
-    Ok(crate_dirs.lines().filter(is_library).map(str::to_owned).collect())
+    let is_released_library =
+        |name: &&str| !PROGRAM_CRATES.contains(name) && ![INTERNAL_CRATE, "paxos-tag"].contains(name);
+    Ok(crate_dirs.lines().filter(is_released_library).map(str::to_owned).collect())
 }
 
 /// The crates in `crates/` that are programs, whose items users don't import.

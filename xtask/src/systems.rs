@@ -12,15 +12,19 @@ pub(crate) fn run(root: &Path) -> Result<()> {
 
     let mut results = Vec::new();
     for selection in package_selections(root)? {
-        let mut check = cargo();
-        check.args(["check", "--locked", "--keep-going", "--target-dir", "target/systems"]).args(selection.split(' '));
+        let mut cargo_check = cargo();
+        cargo_check
+            .args(["check", "--locked", "--keep-going", "--target-dir", "target/systems"])
+            .args(selection.split(' '));
         for target in TARGETS {
-            check.args(["--target", target]);
+            cargo_check.args(["--target", target]);
             // Overriding a native library makes cargo skip the build script that compiles its C code.
-            check.args(C_LIBRARIES.map(|library| format!("--config=target.{target}.{library}.rustc-link-lib=[]")));
+            cargo_check
+                .args(C_LIBRARIES.map(|library| format!("--config=target.{target}.{library}.rustc-link-lib=[]")));
         }
-        check.env("RUSTC", &rustc).env("RUSTFLAGS", "-D warnings").current_dir(root);
-        results.push(execute(&mut check));
+
+        cargo_check.env("RUSTC", &rustc).env("RUSTFLAGS", "-D warnings").current_dir(root);
+        results.push(execute(&mut cargo_check));
     }
 
     combine_results(results).context("the check for Windows and macOS failed (see the errors above)")?;
@@ -28,22 +32,24 @@ pub(crate) fn run(root: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Returns the cargo options that select the packages for each of two runs. The first run covers the libraries in
-/// `crates/` with their tests, plus the cluster tests. The second covers the whole workspace without its tests.
+/// Returns the cargo options that select the packages for each of two runs. The first covers the cluster tests and
+/// everything in `crates/` except `paxos-cli` and `paxos-etcd`, with tests. The second covers the whole workspace
+/// without its tests.
 ///
 /// The benchmarks are excluded, because criterion would need a C cross-compiler.
 fn package_selections(root: &Path) -> Result<[String; 2]> {
-    let mut with_tests = String::from("--all-targets --package paxos-cluster-tests");
+    let mut selection_with_tests = String::from("--all-targets --package paxos-cluster-tests");
     for entry in fs::read_dir(root.join("crates"))? {
         let entry = entry?;
         let name = entry.file_name();
         if entry.path().join("Cargo.toml").exists() && name != "paxos-cli" && name != "paxos-etcd" {
-            with_tests += &format!(" --package {}", name.display());
+            selection_with_tests += &format!(" --package {}", name.display());
         }
     }
-    Ok([with_tests, "--workspace --exclude benches --lib --bins --examples".into()])
+
+    Ok([selection_with_tests, "--workspace --exclude benches --lib --bins --examples".into()])
 }
 
-/// The `links` values in the manifests of mimalloc and ring. ring's value changes with its version.
+/// The native libraries of mimalloc and ring, as named by `links` in their manifests. ring's includes its version.
 const C_LIBRARIES: [&str; 2] = ["mimalloc", "ring_core_0_17_14_"];
 const TARGETS: [&str; 2] = ["x86_64-pc-windows-msvc", "aarch64-apple-darwin"];

@@ -38,14 +38,15 @@ pub(crate) fn run(root: &Path) -> Result<()> {
     let workspace = Workspace::read(root)?;
 
     println!("The longest source files, not counting tests, comments and blank lines:");
-    for (lines, path) in length::longest(&workspace.files, 10) {
-        println!("{lines:>6}  {path}");
+    for (line_count, path) in length::longest(&workspace.files, 10) {
+        println!("{line_count:>6}  {path}");
     }
 
     let failures = run_checks(&workspace);
     for failure in &failures {
         println!("\n{failure}");
     }
+
     ensure!(failures.is_empty(), "tidy found {}, listed above", format_count(failures.len(), "problem", "problems"));
     println!("No problems found in {} crates and {} files.", workspace.crates.len(), workspace.files.len());
     Ok(())

@@ -16,7 +16,8 @@ fn is_full_run() -> bool {
 
 #[test]
 fn pure_crates_build_without_std() {
-    for features in if is_full_run() { &["", "serde"][..] } else { &[""] } {
+    let feature_sets: &[&str] = if is_full_run() { &["", "serde"] } else { &[""] };
+    for features in feature_sets {
         let output = cargo_check(features);
         assert!(output.status.success(), "with features [{features}]:\n{}", String::from_utf8_lossy(&output.stderr));
     }
@@ -26,7 +27,8 @@ fn pure_crates_build_without_std() {
 /// tested only with `PAXOS_FULL`.
 #[test]
 fn linking_std_fails_the_build() {
-    for features in if is_full_run() { &["with-std", "with-std-below"][..] } else { &["with-std"] } {
+    let feature_sets: &[&str] = if is_full_run() { &["with-std", "with-std-below"] } else { &["with-std"] };
+    for features in feature_sets {
         let output = cargo_check(features);
         let errors = String::from_utf8_lossy(&output.stderr);
         assert!(!output.status.success(), "the build with the `{features}` feature should fail, because it links std");
@@ -55,6 +57,7 @@ static NETWORK_OPTIONS: LazyLock<Vec<&str>> = LazyLock::new(|| {
     if try_fetch(&["--offline"]) {
         return vec!["--offline"];
     }
+
     try_fetch(&[]);
     vec![]
 });

@@ -1,9 +1,11 @@
 //! Tests that a user's program outside this checkout can import one role, the client or a complete node.
 //!
-//! The programs' code and dependencies come from the README and the book. The long test type-checks programs with this
-//! repository as a git dependency, and runs them against the packages that would be published. It also runs the first
-//! example of every published crate, with the dependencies shown before that example, and a copy of every example that
-//! readers are invited to copy, with the dependencies from its opening comment.
+//! The programs' code and dependencies come from the README and the book. The long test checks:
+//!
+//! - that the programs compile with this repository as a git dependency, and run against the packages that would be
+//!   published;
+//! - the first example of every published crate, with the dependencies shown before it;
+//! - a copy of every example that readers are invited to copy, with the dependencies from its opening comment.
 //!
 //! The long test uses the last commit and ignores changes in the working tree. Cargo must already have downloaded the
 //! workspace's third-party dependencies. It downloads those of the web service and the copied examples during the test.
@@ -35,30 +37,34 @@ fn external_programs_can_import_the_crates() {
     // Use the clone as a git dependency.
     let commit = run(Command::new("git").arg("-C").arg(&repository).args(["rev-parse", "HEAD"]));
     let git_source = format!("git = \"file://{}\", rev = \"{}\"", repository.display(), commit.trim());
-    let from_git = ExternalPrograms {
+    let git_programs = ExternalPrograms {
         dir: temp_dir.path().join("git"),
         repository: &repository,
         dependency_source: git_source,
         cargo_options: &[],
     };
-    from_git.create_programs();
+
+    git_programs.create_programs();
     for name in ["role", "front", "client"] {
-        run(&mut from_git.cargo(name, "check"));
+        run(&mut git_programs.cargo(name, "check"));
     }
-    run(from_git.cargo("seats", "clippy").args(["--all-targets", "--", "-D", "warnings"]));
+    run(git_programs.cargo("seats", "clippy").args(["--all-targets", "--", "-D", "warnings"]));
+
     for example in copyable_examples(&repository) {
-        from_git.run_copy(&example);
+        git_programs.run_copied_example(&example);
     }
 
     // Use the packages that would be published.
     let dir = temp_dir.path().join("published");
     let published_crates = publish_locally(&repository, &dir);
     let dependency_source = format!("version = {VERSION:?}");
-    let published = ExternalPrograms { dir, repository: &repository, dependency_source, cargo_options: &["--offline"] };
-    published.create_programs();
-    published.run_programs();
+    let published_programs =
+        ExternalPrograms { dir, repository: &repository, dependency_source, cargo_options: &["--offline"] };
+
+    published_programs.create_programs();
+    published_programs.run_programs();
     for name in published_crates {
-        published.run_first_example(&name);
+        published_programs.run_first_example(&name);
     }
 }
 
@@ -99,10 +105,12 @@ fn copyable_examples(repository: &Path) -> Vec<Example> {
     let readme = read("README.md").unwrap();
     let (_, section) = readme.split_once("## Starting points for your own program").unwrap();
     let rows = section.lines().filter_map(|line| line.strip_prefix("| [`")?.split_once('`'));
-    let mut names: Vec<_> = rows.map(|(name, _)| name).collect();
-    assert!(!names.is_empty(), "examples/README.md has no table of starting points");
-    names.retain(|name| !read(&format!("{name}/Cargo.toml")).is_ok_and(|manifest| manifest.contains("[workspace]")));
-    names.extend(["basic_from_roles", "multi_from_roles"]);
+    let mut example_names: Vec<_> = rows.map(|(name, _)| name).collect();
+
+    assert!(!example_names.is_empty(), "examples/README.md has no table of starting points");
+    example_names
+        .retain(|name| !read(&format!("{name}/Cargo.toml")).is_ok_and(|manifest| manifest.contains("[workspace]")));
+    example_names.extend(["basic_from_roles", "multi_from_roles"]);
 
     let load_example = |name: &str| {
         let paths = [format!("{name}.rs"), format!("{name}/main.rs"), format!("{name}/src/main.rs")];
@@ -118,7 +126,8 @@ fn copyable_examples(repository: &Path) -> Vec<Example> {
         let files = [("src/main.rs", main_source)].into_iter().chain(network_file).collect();
         Example { name: name.to_owned(), dependencies: dependencies.to_owned(), files }
     };
-    names.into_iter().map(load_example).collect()
+
+    example_names.into_iter().map(load_example).collect()
 }
 
 /// Returns the keys of a manifest's table, given the text after its heading.
@@ -181,11 +190,9 @@ impl ExternalPrograms<'_> {
 
         // The program on the front page.
         let front_page = read("README.md");
-        self.create_package(
-            "front",
-            block_containing(&front_page, "paxos-acceptor ="),
-            &[("src/main.rs", block_containing(&front_page, "fn main"))],
-        );
+        let front_dependencies = block_containing(&front_page, "paxos-acceptor =");
+        let front_source = block_containing(&front_page, "fn main");
+        self.create_package("front", front_dependencies, &[("src/main.rs", front_source)]);
 
         // A custom state machine on complete nodes, with a test that runs a cluster.
         let (dependencies, _) =
@@ -193,41 +200,37 @@ impl ExternalPrograms<'_> {
         let dependencies = format!("{dependencies}[dev-dependencies]\ntempfile = \"3\"\n");
         let bank_source = read("examples/bank/src/main.rs");
         let cluster_test = read("examples/bank/tests/cluster.rs");
-        self.create_package(
-            "bank",
-            &dependencies,
-            &[("src/main.rs", &bank_source), ("tests/cluster.rs", &cluster_test)],
-        );
+        let bank_files = [("src/main.rs", bank_source.as_str()), ("tests/cluster.rs", cluster_test.as_str())];
+        self.create_package("bank", &dependencies, &bank_files);
 
         // A node embedded in a program that has no command-line flags.
         let main_source =
             "#![allow(dead_code)]\nmod jobs;\n#[tokio::main(flavor = \"current_thread\")]\nasync fn main() {}\n";
         let embedding_page = read("docs/src/embedding.md");
         let jobs_source = read("crates/paxos-server/tests/embedded/jobs.rs");
-        self.create_package(
-            "jobs",
-            block_containing(&embedding_page, "paxos-server ="),
-            &[("src/main.rs", main_source), ("src/jobs.rs", &jobs_source)],
-        );
+        let jobs_dependencies = block_containing(&embedding_page, "paxos-server =");
+        self.create_package("jobs", jobs_dependencies, &[("src/main.rs", main_source), ("src/jobs.rs", &jobs_source)]);
 
         // A web service with an embedded node, and the test of its lifecycle.
         let manifest =
             read("examples/seats/Cargo.toml").replace("path = \"../../crates/paxos-server\"", &self.dependency_source);
-        self.create_package("seats", &manifest[manifest.find("[dependencies]").unwrap()..], &[]);
-        for file in ["src/main.rs", "src/service.rs", "src/v1.rs", "src/v2.rs", "src/bin/seats-v1.rs", "tests/life.rs"]
-        {
+        let dependencies_start = manifest.find("[dependencies]").unwrap();
+        self.create_package("seats", &manifest[dependencies_start..], &[]);
+        let seats_files =
+            ["src/main.rs", "src/service.rs", "src/v1.rs", "src/v2.rs", "src/bin/seats-v1.rs", "tests/life.rs"];
+        for file in seats_files {
             write_file(&self.dir.join("seats").join(file), &read(&format!("examples/seats/{file}")));
         }
 
-        // The store's client, and a node for it to talk to: the first example of `paxos-server`.
+        // A client of the key-value store.
         let client_source = block_containing(&readme, "async fn main");
         self.create_package("client", block_containing(&readme, "paxos-kv ="), &[("src/main.rs", client_source)]);
+
+        // A node for that client to talk to: the first example of `paxos-server`.
         let server_docs = crate_docs(&self.repository.join("crates/paxos-server"));
-        self.create_package(
-            "store",
-            block_containing(&server_docs, "paxos-server ="),
-            &[("src/main.rs", block_containing(&server_docs, "fn main"))],
-        );
+        let store_dependencies = block_containing(&server_docs, "paxos-server =");
+        let store_source = block_containing(&server_docs, "fn main");
+        self.create_package("store", store_dependencies, &[("src/main.rs", store_source)]);
     }
 
     fn run_programs(&self) {
@@ -245,6 +248,7 @@ impl ExternalPrograms<'_> {
     /// Compiles and runs the first example of a crate, as rustdoc does.
     fn run_first_example(&self, krate: &str) {
         let docs = crate_docs(&self.dir.join(format!("{krate}-{VERSION}")));
+
         let (language, code) = code_blocks(&docs).find(|(language, _)| ["", "no_run"].contains(language)).expect(krate);
 
         let name = format!("example-of-{krate}");
@@ -255,10 +259,11 @@ impl ExternalPrograms<'_> {
     }
 
     /// Creates and runs a copy of `example`. An example that needs arguments is only type-checked.
-    fn run_copy(&self, example: &Example) {
+    fn run_copied_example(&self, example: &Example) {
         let name = format!("copy-of-{}", example.name);
         let files: Vec<_> = example.files.iter().map(|(path, text)| (*path, text.as_str())).collect();
         self.create_package(&name, &example.dependencies, &files);
+
         let needs_arguments = example.dependencies.contains("\nclap = ");
         run(&mut self.cargo(&name, if needs_arguments { "check" } else { "run" }));
     }

@@ -3,7 +3,7 @@
 //!
 //! A new user first has to wait for `paxos-quick`, the program behind `cargo paxos`. One test compares its dependencies
 //! with a stored list and fails if there is a new one. `paxos-course`, which runs the labs, is built next and may add
-//! only a few small crates.
+//! only a few small crates. The `plain` package holds the targets that a plain `cargo bench` or `cargo run` starts.
 //!
 //! To rewrite the list, run `UPDATE_GOLDEN=1 cargo test -p xtask --test quick_program`.
 
@@ -16,6 +16,11 @@ fn crate_list(program: &str) -> String {
     let packages = program_tree(program, "{p}");
     let names: BTreeSet<_> = packages.iter().filter_map(|line| line.split_once(' ')).map(|(name, _)| name).collect();
     names.into_iter().map(|name| format!("{name}\n")).collect()
+}
+
+/// Returns the lines of `list` that `baseline` doesn't contain.
+fn added_lines<'a>(baseline: &str, list: &'a str) -> Vec<&'a str> {
+    list.lines().filter(|line| !baseline.lines().any(|baseline_line| baseline_line == *line)).collect()
 }
 
 /// Returns a line for each package that is compiled for `program`. See [`cargo_tree`] for `format`.
@@ -46,8 +51,7 @@ fn paxos_quick_and_paxos_course_have_no_new_dependencies() {
     }
 
     let golden_crates = fs::read_to_string(GOLDEN_PATH).expect("the list is there");
-    let new_crates: Vec<&str> =
-        quick_crates.lines().filter(|name| !golden_crates.lines().any(|golden| golden == *name)).collect();
+    let new_crates = added_lines(&golden_crates, &quick_crates);
     assert!(
         new_crates.is_empty(),
         "paxos-quick has new dependencies, which slow down every new user's first build: {}\n\
@@ -60,8 +64,7 @@ fn paxos_quick_and_paxos_course_have_no_new_dependencies() {
     );
 
     let course_crates = crate_list("paxos-course");
-    let extra_crates: Vec<&str> =
-        course_crates.lines().filter(|name| !quick_crates.lines().any(|quick_crate| quick_crate == *name)).collect();
+    let extra_crates = added_lines(&quick_crates, &course_crates);
     assert_eq!(
         extra_crates,
         ["is-docker", "is-wsl", "open", "paxos-course", "paxos-site"],
@@ -93,11 +96,13 @@ fn later_programs_reuse_the_paxos_quick_build() {
 #[test]
 fn paxos_compare_rebuilds_only_the_packages_that_it_optimises() {
     let target_dir = tempfile::tempdir().unwrap();
+
     // Builds `package` and returns cargo's JSON message about the resulting library.
     let build = |package: &str, options: &[&str]| {
         let mut cargo = Command::new(env!("CARGO"));
         cargo.args(["build", "--locked", "--profile=quick", "--message-format=json", "-p", package]).args(options);
         cargo.envs(["CARGO_TARGET_DIR", "CARGO_BUILD_BUILD_DIR"].map(|name| (name, target_dir.path())));
+
         let output = cargo.current_dir("..").output().expect("cargo starts");
         let errors = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success() && !errors.contains("did not match any packages"), "{errors}");
@@ -126,8 +131,8 @@ fn only_the_full_binary_can_benchmark_on_threads() {
     assert_eq!(["paxos-cli", "paxos-compare"].map(has_threads), [true, false]);
 }
 
-/// Returns a line for each package that a plain `cargo test` compiles. This leaves out `plain`, a default member that
-/// has no tests, and asserts that it adds no features to the other packages.
+/// Returns a line for each package that `cargo test` compiles without options. This leaves out the `plain` package,
+/// which has no tests, and asserts that it adds no features to the other packages.
 fn cargo_test_tree(format: &str) -> BTreeSet<String> {
     let manifest = include_str!("../../benches/plain/Cargo.toml");
     assert!(
@@ -138,18 +143,19 @@ fn cargo_test_tree(format: &str) -> BTreeSet<String> {
     let members = cargo_tree(&["--depth", "0"], "{p}");
     let names =
         members.iter().filter_map(|line| line.split_once(' ')).map(|(name, _)| name).filter(|name| *name != "plain");
-    let tested_packages = cargo_tree(&Vec::from_iter(names.flat_map(|name| ["--package", name])), format);
+    let package_options: Vec<&str> = names.flat_map(|name| ["--package", name]).collect();
+    let tested_packages = cargo_tree(&package_options, format);
 
-    let rebuilt = rebuilt_packages(&tested_packages, &cargo_tree(&[], format)).join(", ");
-    assert_eq!(rebuilt, "", "`plain` adds features to these packages, which slows down `cargo test`");
+    let rebuilt_names = rebuilt_packages(&tested_packages, &cargo_tree(&[], format)).join(", ");
+    assert_eq!(rebuilt_names, "", "`plain` adds features to these packages, which slows down `cargo test`");
     tested_packages
 }
 
 /// Cargo unifies the features of all default members, so any one of them could add the network stack to `cargo bench`.
 #[test]
 fn the_default_members_do_not_build_a_node() {
-    let node_packages =
-        Vec::from_iter(cargo_tree(&[], "{p}").into_iter().filter(|line| line.starts_with("paxos-node ")));
+    let node_packages: Vec<_> =
+        cargo_tree(&[], "{p}").into_iter().filter(|line| line.starts_with("paxos-node ")).collect();
     assert!(
         node_packages.is_empty(),
         "the default members must not depend on paxos-node\nhelp: `cargo tree --invert paxos-node` shows which one does"
@@ -165,6 +171,7 @@ fn cargo_run_starts_paxos_quick() {
     let mut cargo = Command::new(env!("CARGO"));
     cargo.args(["run", "--release", "--config", "target.'cfg(unix)'.runner = 'env CARGO=echo'"]);
     cargo.envs(["CARGO_TARGET_DIR", "CARGO_BUILD_BUILD_DIR"].map(|name| (name, target_dir.path())));
+
     let output = cargo.args(["--", "demo", "--json"]).current_dir("..").output().expect("cargo starts");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 
@@ -186,8 +193,8 @@ fn cargo_test_needs_no_c_compiler() {
         "`cargo test` must not need a C compiler\nhelp: `cargo tree --invert cc` shows which crate needs one"
     );
 
-    let with_tls = cargo_tree(&["--package", "paxos-cluster-tests"], "{p}");
-    assert!(compiles_c(with_tls), "this test should detect that TLS needs a C compiler");
+    let tls_tree = cargo_tree(&["--package", "paxos-cluster-tests"], "{p}");
+    assert!(compiles_c(tls_tree), "this test should detect that TLS needs a C compiler");
 }
 
 /// `cargo test --workspace` must not rebuild the roles, the Multi-Paxos replica or the simulator. The listed crates are
@@ -214,11 +221,12 @@ fn workspace_tests_reuse_the_build_of_plain_cargo_test() {
 
 /// Returns the packages that appear in both trees but with different features. Cargo rebuilds such a package and
 /// everything that depends on it. For `syn`, that would include serde, clap and tokio.
-fn rebuilt_packages<'a>(first: &'a BTreeSet<String>, second: &'a BTreeSet<String>) -> Vec<&'a str> {
+fn rebuilt_packages<'a>(earlier_tree: &'a BTreeSet<String>, later_tree: &'a BTreeSet<String>) -> Vec<&'a str> {
     let name_and_version = |line: &str| line.split_whitespace().take(2).collect::<Vec<_>>().join(" ");
-    let is_in_first =
-        |line: &&String| first.iter().any(|first_line| name_and_version(first_line) == name_and_version(line));
-    second.difference(first).filter(is_in_first).filter_map(|line| line.split(' ').next()).collect()
+    let was_built_earlier = |line: &&String| {
+        earlier_tree.iter().any(|earlier_line| name_and_version(earlier_line) == name_and_version(line))
+    };
+    later_tree.difference(earlier_tree).filter(was_built_earlier).filter_map(|line| line.split(' ').next()).collect()
 }
 
 const UPDATE_COMMAND: &str = "UPDATE_GOLDEN=1 cargo test -p xtask --test quick_program";

@@ -13,8 +13,8 @@ fn run_xtask(arguments: &[&str]) -> (Option<i32>, String, String) {
 
 #[test]
 fn the_workspace_is_tidy() {
-    let (code, stdout, stderr) = run_xtask(&["tidy"]);
-    assert_eq!(code, Some(0), "{stdout}{stderr}");
+    let (exit_code, stdout, stderr) = run_xtask(&["tidy"]);
+    assert_eq!(exit_code, Some(0), "{stdout}{stderr}");
 }
 
 #[test]
@@ -22,6 +22,7 @@ fn the_usage_is_printed_for_help_and_for_an_unknown_command() {
     let usage = include_str!("../src/usage.txt");
     assert_eq!(run_xtask(&["--help"]), (Some(0), usage.into(), String::new()));
     assert_eq!(run_xtask(&[]), (Some(2), String::new(), usage.into()));
+
     for arguments in [&["sweep"][..], &["tidy", "now"]] {
         let error = format!("error: invalid arguments `{}`\n\n{usage}", arguments.join(" "));
         assert_eq!(run_xtask(arguments), (Some(2), String::new(), error));
@@ -33,10 +34,12 @@ fn the_usage_is_printed_for_help_and_for_an_unknown_command() {
 fn the_workflows_use_the_workspace_rust_version() {
     for workflow in std::fs::read_dir("../.github/workflows").unwrap() {
         let text = std::fs::read_to_string(workflow.unwrap().path()).unwrap();
-        let versions: Vec<&str> =
+        // Each mention is the rest of the file after a prefix, so it starts with the version.
+        let version_mentions: Vec<&str> =
             ["rust:", "rustup default "].iter().flat_map(|prefix| text.split(prefix).skip(1)).collect();
+
         let matches_workspace = |version: &&str| version.starts_with(env!("CARGO_PKG_RUST_VERSION"));
-        assert!(!versions.is_empty() && versions.iter().all(matches_workspace), "{text}");
+        assert!(!version_mentions.is_empty() && version_mentions.iter().all(matches_workspace), "{text}");
     }
 }
 

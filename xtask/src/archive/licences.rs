@@ -26,36 +26,30 @@ pub(super) fn collect(root: &Path) -> Result<String> {
         let name_and_version = format!("{} v{}", field("name"), field("version"));
         let is_workspace_member = package["source"].is_null();
         // `cargo tree` appends `(*)` to a package that it has already shown.
-        if is_workspace_member || !dependency_tree.lines().any(|line| line.trim_end_matches(" (*)") == name_and_version)
-        {
+        let is_in_binary = dependency_tree.lines().any(|line| line.trim_end_matches(" (*)") == name_and_version);
+        if is_workspace_member || !is_in_binary {
             continue;
         }
-        write!(
-            text,
-            "\n\n{SEPARATOR}\n{name_and_version}: {}\n{}\n{SEPARATOR}\n",
-            field("license"),
-            field("repository")
-        )?;
+
+        let licence_name = field("license");
+        write!(text, "\n\n{SEPARATOR}\n{name_and_version}: {}\n{}\n{SEPARATOR}\n", licence_name, field("repository"))?;
 
         let package_dir =
             Path::new(field("manifest_path")).parent().context("a package's manifest path has no parent directory")?;
-        let files = find_licence_files(package_dir)?;
-        if files.is_empty() {
+        let licence_files = find_licence_files(package_dir)?;
+        if licence_files.is_empty() {
             ensure!(
-                field("license").contains("MIT"),
+                licence_name.contains("MIT"),
                 "cannot include the licence of {name_and_version}: it has no licence file and is not MIT-licensed"
             );
             let authors = package["authors"].as_array().into_iter().flatten().filter_map(Value::as_str);
             let authors: Vec<&str> = authors.chain(["the other authors of this package"]).collect();
             text += &mit_licence(root, &authors.join(", "))?;
         }
-        for file in files {
-            write!(
-                text,
-                "\n--- {}\n\n{}",
-                relative_path(package_dir, &file),
-                String::from_utf8_lossy(&fs::read(&file)?)
-            )?;
+
+        for file in licence_files {
+            let contents = fs::read(&file)?;
+            write!(text, "\n--- {}\n\n{}", relative_path(package_dir, &file), String::from_utf8_lossy(&contents))?;
         }
     }
 
@@ -80,8 +74,7 @@ fn find_licence_files(dir: &Path) -> Result<Vec<PathBuf>> {
         let name = relative_path(dir, &path).to_uppercase();
         if path.is_dir() {
             files.extend(find_licence_files(&path)?);
-        } else if ["LICENSE", "LICENCE", "COPYING", "COPYRIGHT", "NOTICE"].iter().any(|prefix| name.starts_with(prefix))
-        {
+        } else if LICENCE_FILE_PREFIXES.iter().any(|prefix| name.starts_with(prefix)) {
             files.push(path);
         }
     }
@@ -90,6 +83,7 @@ fn find_licence_files(dir: &Path) -> Result<Vec<PathBuf>> {
     Ok(files)
 }
 
+const LICENCE_FILE_PREFIXES: [&str; 5] = ["LICENSE", "LICENCE", "COPYING", "COPYRIGHT", "NOTICE"];
 const INTRODUCTION: &str =
     "The `paxos` program contains the packages listed below and the Rust standard library, whose licence follows:\n";
 const SEPARATOR: &str = "================================================================================";

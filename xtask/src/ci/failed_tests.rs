@@ -9,8 +9,8 @@ pub(super) fn rerun_options(output: &str, harness_options: &str) -> Vec<String> 
     let mut indented_lines = Vec::new();
 
     for line in output.lines() {
-        // The failed tests are listed, indented, just above the result line. A crate's doc tests can have two result
-        // lines.
+        // The names of the failed tests are the indented lines just above a result line. They accumulate, because a
+        // crate's doc tests can have two result lines.
         if let Some(name) = line.strip_prefix("    ") {
             indented_lines.push(name);
         } else if line.starts_with("test result: FAILED") {

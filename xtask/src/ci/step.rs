@@ -10,6 +10,8 @@ use tempfile::NamedTempFile;
 
 use super::{Suite, cargo, failed_tests::rerun_options, without_package_variables};
 
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
 /// A command that CI runs, and the conditions for running it.
 #[derive(Clone, Copy)]
 pub(super) struct Step {
@@ -47,6 +49,14 @@ pub(super) struct StepResult {
     pub(super) failures: Vec<String>,
 }
 
+/// What a step's command reported when it exited.
+struct Execution {
+    passed: bool,
+    /// Stdout and stderr, interleaved.
+    output: String,
+    cpu_time: Option<Duration>,
+}
+
 impl Step {
     /// Creates a step that is part of both suites.
     pub(super) const fn new(command: &'static str) -> Self {
@@ -82,9 +92,9 @@ impl Step {
     pub(super) fn run(self, root: &Path, mode: RunMode) -> StepResult {
         println!("\n=== {self}");
         let start = Instant::now();
-        let (passed, output, cpu_time) = self.execute(root, mode).unwrap_or_else(|error| {
+        let Execution { passed, output, cpu_time } = self.execute(root, mode).unwrap_or_else(|error| {
             println!("error: {error:#}");
-            (false, String::new(), None)
+            Execution { passed: false, output: String::new(), cpu_time: None }
         });
         let elapsed = start.elapsed();
 
@@ -97,8 +107,7 @@ impl Step {
         StepResult { step: self, elapsed, cpu_time, failures }
     }
 
-    /// Runs the command and returns whether it passed, its output and its CPU time.
-    fn execute(&self, root: &Path, mode: RunMode) -> Result<(bool, String, Option<Duration>)> {
+    fn execute(&self, root: &Path, mode: RunMode) -> Result<Execution> {
         // Capture the output in a file. A pipe would stay open for as long as any process left behind by a failed test.
         let log_file = NamedTempFile::new()?;
         let times_file = NamedTempFile::new()?;
@@ -109,6 +118,7 @@ impl Step {
         if cfg!(unix) {
             command = wrap_in_timing_shell(&command, times_file.path(), mode);
         }
+
         command.args(command_line).envs(shared_variables()).envs(self.env_var).current_dir(root);
         command.stdin(Stdio::null()).stdout(log_file.as_file().try_clone()?).stderr(log_file.as_file().try_clone()?);
 
@@ -121,12 +131,13 @@ impl Step {
             }
             match status {
                 Some(status) => break status,
-                None => thread::sleep(Duration::from_millis(50)),
+                None => thread::sleep(POLL_INTERVAL),
             }
         };
 
         let output = String::from_utf8_lossy(&fs::read(&log_file)?).into_owned();
-        Ok((status.success(), output, parse_child_cpu_time(&fs::read_to_string(times_file)?)))
+        let cpu_time = parse_child_cpu_time(&fs::read_to_string(times_file)?);
+        Ok(Execution { passed: status.success(), output, cpu_time })
     }
 
     /// Returns a command to rerun each test binary that failed in `output`, or the step's own command if there is none.
@@ -136,14 +147,13 @@ impl Step {
     fn rerun_commands(&self, output: &str) -> Vec<String> {
         let env_prefix: String = shared_variables().map(|(name, value)| format!("{name}={value} ")).collect();
         let harness_options = self.test_selection.split_once("-- ").map_or("", |(_, harness_options)| harness_options);
-        let selections = rerun_options(output, harness_options).into_iter().filter(|_| self.runs_tests());
-
-        let mut commands: Vec<_> =
-            selections.map(|selection| format!("{env_prefix}{} {selection}", self.select_tests(""))).collect();
-        if commands.is_empty() {
-            commands.push(format!("{env_prefix}{self}"));
+        let selections = if self.runs_tests() { rerun_options(output, harness_options) } else { Vec::new() };
+        if selections.is_empty() {
+            return vec![format!("{env_prefix}{self}")];
         }
-        commands
+
+        let base_step = self.select_tests("");
+        selections.iter().map(|selection| format!("{env_prefix}{base_step} {selection}")).collect()
     }
 
     fn runs_tests(&self) -> bool {
@@ -213,7 +223,7 @@ mod tests {
     fn a_failed_background_step_returns_its_output() {
         // `pink` is an invalid setting, so cargo fails at once and quotes it.
         let step = Step::new("cargo check").with_env("CARGO_TERM_COLOR", "pink");
-        let (passed, output, cpu_time) = step.execute(Path::new("."), RunMode::LowPriority).unwrap();
+        let Execution { passed, output, cpu_time } = step.execute(Path::new("."), RunMode::LowPriority).unwrap();
         assert!(!passed && output.contains("pink`"), "{output}");
         assert_eq!(cpu_time.is_some(), cfg!(unix));
     }

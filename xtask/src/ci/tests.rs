@@ -22,24 +22,21 @@ fn create_workspace(files: &[(&str, &str, &str)]) -> TempDir {
 
 /// Creates a step that builds inside the temporary workspace, even if the user has configured a shared target
 /// directory.
-const fn step(command: &'static str) -> Step {
+const fn isolated_step(command: &'static str) -> Step {
     Step::new(command).with_env("CARGO_TARGET_DIR", "target")
 }
 
 const STEPS: &[Step] = &[
-    step("cargo no-such-command"),
-    step("cargo test --workspace --no-run").essential(),
-    step("cargo test --workspace"),
-    step("cargo test --workspace").select_tests("--test long -- --ignored"),
-    step("cargo --version"),
+    isolated_step("cargo no-such-command"),
+    isolated_step("cargo test --workspace --no-run").essential(),
+    isolated_step("cargo test --workspace"),
+    isolated_step("cargo test --workspace").select_tests("--test long -- --ignored"),
+    isolated_step("cargo --version"),
 ];
 
 fn run_steps_in(root: &TempDir) -> Vec<StepResult> {
-    run_stages(
-        root.path(),
-        Suite::Short,
-        &[Stage { foreground: &[], background: STEPS, background_mode: RunMode::Background }],
-    )
+    let stage = Stage { foreground: &[], background: STEPS, background_mode: RunMode::Background };
+    run_stages(root.path(), Suite::Short, &[stage])
 }
 
 #[test]
@@ -55,15 +52,20 @@ fn each_failure_gets_a_rerun_command_that_reuses_the_build() {
     ]);
 
     let results = run_steps_in(&root);
-    assert_eq!(results.iter().map(|result| result.failures.len()).collect::<Vec<_>>(), [1, 0, 4, 1, 0]);
+    let failures_per_step: Vec<_> = results.iter().map(|result| result.failures.len()).collect();
+    assert_eq!(failures_per_step, [1, 0, 4, 1, 0]);
+
     let report = format_summary(&results, Duration::ZERO);
     assert!(report.contains("3 of 5 steps failed") && report.contains("cargo no-such-command\n"), "{report}");
     assert!(report.contains("--doc -- crates/two/src/lib.rs crates/two/src/other.rs\n"), "{report}");
 
     // Rerun each test failure. The command must fail in the same way without compiling anything.
     let expected_outputs = ["0 passed; 1 failed", "SIGABRT", "2 failed", "1 failed", "SIGABRT"];
-    for (command, expected) in results[2..].iter().flat_map(|step_result| &step_result.failures).zip(expected_outputs) {
+    let test_step_results = &results[2..];
+    let rerun_commands = test_step_results.iter().flat_map(|result| &result.failures);
+    for (command, expected) in rerun_commands.zip(expected_outputs) {
         assert!(report.contains(command) && command.contains("cargo test --workspace --"), "{report}");
+
         let rerun = Command::new("sh").args(["-c", command]).current_dir(&root).output().unwrap();
         let output = String::from_utf8_lossy(&[rerun.stdout, rerun.stderr].concat()).into_owned();
         assert!(output.contains(expected) && !output.contains("Compiling"), "{command}: {output}");

@@ -19,13 +19,13 @@ pub(super) fn copy_items(internal: &Value, library: &mut Value) {
     let shared_ids: BTreeMap<_, _> = entries(&internal["paths"])
         .filter_map(|(id, summary)| Some((id, *library_ids.get(&kind_and_path(summary))?)))
         .collect();
-    let new_id = |id| shared_ids.get(&id).copied().unwrap_or(id + ID_OFFSET);
+    let map_id = |id| shared_ids.get(&id).copied().unwrap_or(id + ID_OFFSET);
 
     for table in ["index", "paths"] {
         for (id, item) in entries(&internal[table]) {
             let mut item = item.clone();
-            renumber(&mut item, "", &new_id);
-            library[table][new_id(id).to_string()] = item;
+            renumber(&mut item, "", &map_id);
+            library[table][map_id(id).to_string()] = item;
         }
     }
 }
@@ -37,20 +37,20 @@ fn entries(table: &Value) -> impl Iterator<Item = (u64, &Value)> {
 }
 
 /// Recursively replaces every ID in `value`. `field` is the name of the JSON field that contains `value`.
-fn renumber(value: &mut Value, field: &str, new_id: &dyn Fn(u64) -> u64) {
+fn renumber(value: &mut Value, field: &str, map_id: &dyn Fn(u64) -> u64) {
     match value {
         Value::Object(members) => {
             for (key, member) in members {
-                renumber(member, key, new_id);
+                renumber(member, key, map_id);
             }
         }
         Value::Array(elements) => {
             for element in elements {
-                renumber(element, field, new_id);
+                renumber(element, field, map_id);
             }
         }
         Value::Number(id) if ID_FIELDS.contains(&field) => {
-            *id = new_id(id.as_u64().expect("a rustdoc ID should fit in a u64")).into();
+            *id = map_id(id.as_u64().expect("a rustdoc ID should fit in a u64")).into();
         }
         _ => {}
     }

@@ -43,9 +43,12 @@ impl Snapshot {
     /// [`json_path`](Self::json_path).
     pub(super) fn write_rustdoc_json(&self, libraries: &[String]) -> Result<()> {
         let internal_crate = self.source_dir.join("crates").join(INTERNAL_CRATE).is_dir().then_some(INTERNAL_CRATE);
+
         let mut cargo_doc = cargo();
         cargo_doc.args(["doc", "--lib", "--no-deps", "--all-features"]).current_dir(&self.source_dir);
-        cargo_doc.args(libraries.iter().map(String::as_str).chain(internal_crate).flat_map(|name| ["--package", name]));
+        for name in libraries.iter().map(String::as_str).chain(internal_crate) {
+            cargo_doc.args(["--package", name]);
+        }
         cargo_doc.envs(["CARGO_TARGET_DIR", "CARGO_BUILD_BUILD_DIR"].map(|name| (name, &self.target_dir)));
         capture_stdout(cargo_doc.env("RUSTC_BOOTSTRAP", "1").env("RUSTDOCFLAGS", RUSTDOC_JSON_FLAGS))?;
 
@@ -65,28 +68,29 @@ impl Snapshot {
         self.target_dir.join(format!("{library}.json"))
     }
 
-    /// Returns an entry for each feature of the libraries, and an entry for each case in which one feature enables
-    /// another in the same library.
+    /// Describes the libraries' features, with one entry for each feature and one for each feature of the same library
+    /// that it enables.
     ///
-    /// Each entry is the message to print if a later version lacks it, so the difference between two versions' sets
-    /// lists the breaking changes.
+    /// An entry is the message to print if a later version lacks it, so the difference between two versions' sets lists
+    /// the breaking changes.
     pub(super) fn feature_removal_messages(&self, libraries: &[String]) -> Result<BTreeSet<String>> {
-        let metadata = capture_stdout(
-            cargo().args(["metadata", "--no-deps", "--format-version=1"]).current_dir(&self.source_dir),
-        )?;
-        let metadata: Value = serde_json::from_str(&metadata)?;
+        let mut cargo_metadata = cargo();
+        cargo_metadata.args(["metadata", "--no-deps", "--format-version=1"]).current_dir(&self.source_dir);
+        let metadata: Value = serde_json::from_str(&capture_stdout(&mut cargo_metadata)?)?;
 
         let mut messages = BTreeSet::new();
         for package in metadata["packages"].as_array().context("`cargo metadata` didn't list any packages")? {
             let Some(library) = libraries.iter().find(|library| package["name"] == **library) else { continue };
             let features = package["features"].as_object().context("`cargo metadata` didn't list the features")?;
+
             for (feature, feature_definition) in features {
                 messages.insert(format!("{library}: the `{feature}` feature was removed"));
+
                 let enabled_names = feature_definition.as_array().into_iter().flatten().filter_map(Value::as_str);
-                let enabled_features = enabled_names.filter(|name| features.contains_key(*name));
-                messages.extend(enabled_features.map(|enabled_feature| {
-                    format!("{library}: the `{feature}` feature no longer enables `{enabled_feature}`")
-                }));
+                for enabled_feature in enabled_names.filter(|name| features.contains_key(*name)) {
+                    messages
+                        .insert(format!("{library}: the `{feature}` feature no longer enables `{enabled_feature}`"));
+                }
             }
         }
         Ok(messages)

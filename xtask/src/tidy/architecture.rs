@@ -12,44 +12,42 @@ use super::workspace::{Crate, TextFile, find};
 /// Checks that `ARCHITECTURE.md` mentions every crate outside the laboratory.
 pub(crate) fn check(crates: &[Crate], files: &[TextFile]) -> Vec<Failure> {
     let architecture = find(files, ARCHITECTURE_PATH).map_or("", |file| file.text.as_str());
-    crates
-        .iter()
-        .filter(|krate| !krate.dir.starts_with("laboratory/") && !contains_word(architecture, &krate.name))
-        .map(|krate| {
+
+    let mut failures = Vec::new();
+    for krate in crates.iter().filter(|krate| !krate.dir.starts_with("laboratory/")) {
+        if !contains_word(architecture, &krate.name) {
             let problem = format!("every crate outside laboratory/ must be mentioned, but {} is not", krate.name);
-            Failure::new(
-                ARCHITECTURE_PATH,
-                problem,
-                format!("add {} ({}) and say what it is for", krate.name, krate.dir),
-            )
-        })
-        .collect()
+            let help = format!("add {} ({}) and say what it is for", krate.name, krate.dir);
+            failures.push(Failure::new(ARCHITECTURE_PATH, problem, help));
+        }
+    }
+    failures
 }
 
 /// Checks that the tables in the README of `dir` list exactly the crates in that directory, including those that aren't
 /// workspace members.
 pub(crate) fn check_readme(dir: &str, files: &[TextFile]) -> Vec<Failure> {
     let readme_path = format!("{dir}/README.md");
-    let rows = find(files, &readme_path).map_or("", |file| &file.text).lines().filter(|line| line.starts_with("| `"));
+    let readme = find(files, &readme_path).map_or("", |file| &file.text);
+    let rows = readme.lines().filter(|line| line.starts_with("| `"));
     let listed_crates: BTreeSet<&str> = rows.filter_map(|row| row.split('`').nth(1)).collect();
 
     let crate_dirs = files.iter().filter_map(|file| file.path.strip_suffix("/Cargo.toml")?.split_once('/'));
     let existing_crates: BTreeSet<&str> =
         crate_dirs.filter(|(parent, _)| *parent == dir).map(|(_, name)| name).collect();
 
-    let missing = existing_crates.difference(&listed_crates).map(|name| {
+    let mut failures = Vec::new();
+    for name in existing_crates.difference(&listed_crates) {
         let problem = format!("the tables must list every crate in {dir}/, but {name} is missing");
-        Failure::new(
-            &readme_path,
-            problem,
-            format!("add a row for {name}, with its name in backticks in the first column"),
-        )
-    });
-    let stale = listed_crates.difference(&existing_crates).map(|name| {
+        let help = format!("add a row for {name}, with its name in backticks in the first column");
+        failures.push(Failure::new(&readme_path, problem, help));
+    }
+
+    for name in listed_crates.difference(&existing_crates) {
         let problem = format!("a table lists {name}, but there is no crate in {dir}/{name}");
-        Failure::new(&readme_path, problem, "remove the row or correct the name")
-    });
-    missing.chain(stale).collect()
+        failures.push(Failure::new(&readme_path, problem, "remove the row or correct the name"));
+    }
+    failures
 }
 
 const ARCHITECTURE_PATH: &str = "ARCHITECTURE.md";

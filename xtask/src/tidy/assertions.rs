@@ -9,29 +9,32 @@ pub(crate) fn check(crates: &[Crate], files: &[TextFile]) -> Vec<Failure> {
     let package_overrides =
         manifest.split("\n[").find(|table| table.starts_with("profile.dev.package]")).unwrap_or_default();
 
-    let enables_assertions = |krate: &&Crate| {
-        let entry_prefix = format!("{} = {{", krate.name);
-        package_overrides
-            .lines()
-            .any(|line| line.starts_with(&entry_prefix) && line.contains("debug-assertions = true"))
-    };
-
-    let uses_debug_assert = |krate: &&Crate| {
-        let dir_prefix = format!("{}/", krate.dir);
-        let mut sources = files.iter().filter(|file| file.is_rust() && file.path.starts_with(&dir_prefix));
-        // xtask is exempt, because this check has to mention the macro.
-        krate.name != "xtask" && sources.any(|file| file.text.contains("debug_assert"))
-    };
-
-    let to_failure = |krate: &Crate| {
+    let mut failures = Vec::new();
+    for krate in crates {
         let name = &krate.name;
+        if !uses_debug_assert(krate, files) || enables_debug_assertions(package_overrides, name) {
+            continue;
+        }
+
         let problem = format!("{name} uses `debug_assert!`, but the test profile doesn't enable its debug assertions");
         let help = format!(
             "write `{name} = {{ debug-assertions = true }}` under [profile.dev.package], and move any other settings \
              for this crate into the same braces"
         );
-        Failure::new("Cargo.toml", problem, help)
-    };
+        failures.push(Failure::new("Cargo.toml", problem, help));
+    }
+    failures
+}
 
-    crates.iter().filter(uses_debug_assert).filter(|krate| !enables_assertions(krate)).map(to_failure).collect()
+fn uses_debug_assert(krate: &Crate, files: &[TextFile]) -> bool {
+    let dir_prefix = format!("{}/", krate.dir);
+    let mut sources = files.iter().filter(|file| file.is_rust() && file.path.starts_with(&dir_prefix));
+    // xtask is exempt, because this check has to mention the macro.
+    krate.name != "xtask" && sources.any(|file| file.text.contains("debug_assert"))
+}
+
+/// Whether `package_overrides`, the text of `[profile.dev.package]`, enables debug assertions for the crate.
+fn enables_debug_assertions(package_overrides: &str, crate_name: &str) -> bool {
+    let entry_prefix = format!("{crate_name} = {{");
+    package_overrides.lines().any(|line| line.starts_with(&entry_prefix) && line.contains("debug-assertions = true"))
 }

@@ -1,5 +1,5 @@
-//! Checks that the book's pages work both on a git host and in the built book: their excerpts must be up to date, and
-//! their links must resolve.
+//! Checks that the book's pages work both on a git host and in the built book. Their excerpts (text copied from other
+//! files) must be up to date, their links must resolve, and each tutorial page must link to the next.
 
 use super::Failure;
 use super::workspace::{TextFile, find};
@@ -26,6 +26,7 @@ pub(crate) fn check_links(files: &[TextFile]) -> Vec<Failure> {
         for (target, heading) in markdown::links(&page.text) {
             let path = if target.is_empty() { page.path.clone() } else { resolve(&page.path, target) };
             let is_directory = || files.iter().any(|file| file.path.starts_with(&format!("{path}/")));
+
             let (problem, help) = match find(files, &path) {
                 // A git host can show a directory, but the built book can't.
                 None if !page.is_book_page() && is_directory() => continue,
@@ -41,6 +42,7 @@ pub(crate) fn check_links(files: &[TextFile]) -> Vec<Failure> {
                     "use the heading's current text, in lower case, with hyphens for spaces and no other punctuation",
                 ),
             };
+
             failures.push(Failure::new(&page.path, problem, help));
         }
     }
@@ -50,12 +52,14 @@ pub(crate) fn check_links(files: &[TextFile]) -> Vec<Failure> {
 /// Checks that each page of the tutorial, except the last, has a `**Next:**` line that links to the following page, and
 /// that no other page has such a line.
 pub(crate) fn check_next_links(files: &[TextFile]) -> Vec<Failure> {
-    let check_page = |page: &TextFile| {
+    let mut failures = Vec::new();
+    for page in files.iter().filter(|file| file.is_book_page()) {
         let next_page = tutorial_pages(files).skip_while(|other| other.path != page.path).nth(1).map(TextFile::name);
         let next_lines = markdown::prose_lines(&page.text).filter(|line| line.starts_with("**Next:"));
         let link_targets = next_lines.map(|line| markdown::links(line).next().map_or("", |(file, _)| file));
+        // Expect exactly one link if there is a next page, and none otherwise.
         if link_targets.eq(next_page) {
-            return None;
+            continue;
         }
 
         let (problem, help) = match next_page {
@@ -70,9 +74,9 @@ pub(crate) fn check_next_links(files: &[TextFile]) -> Vec<Failure> {
                 "remove that line".to_owned(),
             ),
         };
-        Some(Failure::new(&page.path, problem, help))
-    };
-    files.iter().filter(|file| file.is_book_page()).filter_map(check_page).collect()
+        failures.push(Failure::new(&page.path, problem, help));
+    }
+    failures
 }
 
 /// Returns the tutorial's pages in reading order. The tutorial consists of the parts of the book whose titles start

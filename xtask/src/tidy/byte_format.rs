@@ -14,14 +14,14 @@ pub(crate) fn check(files: &[TextFile]) -> Vec<Failure> {
             || path.starts_with("xtask/")
     };
 
-    files
-        .iter()
-        .filter(|file| (file.is_rust() || file.name() == "Cargo.toml") && !is_exempt(&file.path))
-        .filter(|file| file.text.contains("bincode"))
-        .map(|file| {
-            Failure::new(&file.path, PROBLEM_MESSAGE, "use paxos-codec instead, and don't name bincode in comments")
-        })
-        .collect()
+    let mut failures = Vec::new();
+    for file in files.iter().filter(|file| file.is_rust() || file.name() == "Cargo.toml") {
+        if !is_exempt(&file.path) && file.text.contains("bincode") {
+            let help = "use paxos-codec instead, and don't name bincode in comments";
+            failures.push(Failure::new(&file.path, PROBLEM_MESSAGE, help));
+        }
+    }
+    failures
 }
 
 const PROBLEM_MESSAGE: &str =

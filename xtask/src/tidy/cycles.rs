@@ -30,10 +30,14 @@ fn find_cycles(krate: &Crate, files: &[TextFile]) -> Option<Failure> {
         }
     }
 
+    if imports.is_empty() {
+        return None;
+    }
+
     let import_list = imports.into_values().collect::<Vec<_>>().join("\n    ");
     let problem = format!("modules must not import each other in a cycle, but these do:\n    {import_list}");
     let help = "break the cycle, for example by moving the shared items into a module of their own";
-    (!import_list.is_empty()).then(|| Failure::new(&krate.dir, problem, help))
+    Some(Failure::new(&krate.dir, problem, help))
 }
 
 /// An edge in the import graph: the importing module and the sibling that it imports.
@@ -64,9 +68,9 @@ impl<'a> Modules<'a> {
         for (module, file) in &modules.files {
             for reference in find_references(&file.text).into_iter().filter(|reference| reference.is_re_export) {
                 let first_segment = reference.path.split("::").next().unwrap_or_default();
-                if ["crate", "self", "super"].contains(&first_segment)
-                    || modules.contains(&join_path(module, first_segment))
-                {
+                let is_own_item = ["crate", "self", "super"].contains(&first_segment)
+                    || modules.contains(&join_path(module, first_segment));
+                if is_own_item {
                     modules.re_exports.insert(join_path(module, &reference.name), reference.path);
                 }
             }
@@ -78,7 +82,6 @@ impl<'a> Modules<'a> {
         self.files.iter().any(|(module, _)| module == path)
     }
 
-    /// Builds the graph of imports between siblings.
     fn import_graph(&self) -> ImportGraph {
         let mut imports = ImportGraph::new();
         for (module, file) in &self.files {
@@ -94,21 +97,21 @@ impl<'a> Modules<'a> {
     /// Returns the module that defines the item that `path` refers to in the module `scope`, following re-exports. For
     /// an item from another crate, returns `scope` itself.
     fn defining_module(&self, scope: &str, path: &str) -> String {
-        let mut current = scope.to_owned();
+        let mut current_module = scope.to_owned();
         for segment in path.split("::") {
-            let child = join_path(&current, segment);
-            current = match segment {
-                "self" => current,
+            let child = join_path(&current_module, segment);
+            current_module = match segment {
+                "self" => current_module,
                 "crate" => String::new(),
-                "super" => current.rsplit_once("::").map_or("", |(parent, _)| parent).to_owned(),
+                "super" => current_module.rsplit_once("::").map_or("", |(parent, _)| parent).to_owned(),
                 _ if self.contains(&child) => child,
                 _ => {
-                    let Some(original_path) = self.re_exports.get(&child) else { return current };
-                    return self.defining_module(&current, original_path);
+                    let Some(original_path) = self.re_exports.get(&child) else { return current_module };
+                    return self.defining_module(&current_module, original_path);
                 }
             };
         }
-        current
+        current_module
     }
 }
 
@@ -119,11 +122,11 @@ fn join_path(module: &str, name: &str) -> String {
 /// Returns the two sibling modules that contain `from` and `to`, by cutting both paths after the first segment in which
 /// they differ. Returns `None` if one of the modules contains the other.
 fn sibling_edge(from: &str, to: &str) -> Option<Edge> {
-    let segments =
-        |path: &'_ str| path.split("::").filter(|segment| !segment.is_empty()).map(str::to_owned).collect::<Vec<_>>();
-    let (from, to) = (segments(from), segments(to));
-    let common_len = from.iter().zip(&to).take_while(|(left, right)| left == right).count();
-    (common_len < from.len().min(to.len())).then(|| (from[..=common_len].join("::"), to[..=common_len].join("::")))
+    let from_segments: Vec<&str> = from.split("::").filter(|segment| !segment.is_empty()).collect();
+    let to_segments: Vec<&str> = to.split("::").filter(|segment| !segment.is_empty()).collect();
+
+    let fork = from_segments.iter().zip(&to_segments).position(|(left, right)| left != right)?;
+    Some((from_segments[..=fork].join("::"), to_segments[..=fork].join("::")))
 }
 
 /// A path that appears in a module's code.
@@ -143,6 +146,7 @@ fn find_references(text: &str) -> Vec<Reference> {
     while let Some(line) = lines.next() {
         let is_re_export = line.starts_with("pub");
         let use_prefixes = ["use ", "pub use ", "pub(crate) use ", "pub(super) use "];
+
         if let Some(tree) = use_prefixes.iter().find_map(|prefix| line.strip_prefix(prefix)) {
             // A declaration may span several lines.
             let mut tree = tree.to_owned();
@@ -150,18 +154,16 @@ fn find_references(text: &str) -> Vec<Reference> {
                 tree += lines.next().unwrap_or(";");
             }
 
-            references.extend(expand_use_tree(&tree).into_iter().map(|leaf| {
-                let (path, name) = leaf.split_once(" as ").unwrap_or((&leaf, leaf.rsplit("::").next().unwrap_or("")));
-                Reference { path: path.to_owned(), name: name.to_owned(), is_re_export }
-            }));
+            for leaf in expand_use_tree(&tree) {
+                let last_segment = leaf.rsplit("::").next().unwrap_or("");
+                let (path, name) = leaf.split_once(" as ").unwrap_or((&leaf, last_segment));
+                references.push(Reference { path: path.to_owned(), name: name.to_owned(), is_re_export });
+            }
         } else {
             let words = line.split(|c: char| !(c.is_alphanumeric() || c == '_' || c == ':'));
-            let words = words.filter(|word| word.starts_with("crate::") || word.starts_with("super::"));
-            references.extend(words.map(|path| Reference {
-                path: path.to_owned(),
-                name: String::new(),
-                is_re_export: false,
-            }));
+            for path in words.filter(|word| word.starts_with("crate::") || word.starts_with("super::")) {
+                references.push(Reference { path: path.to_owned(), name: String::new(), is_re_export: false });
+            }
         }
     }
     references

@@ -1,6 +1,7 @@
 //! Defines and checks which crates may depend on which. The dependency graph is shaped like an hourglass, with
-//! `paxos-process` in the middle. Protocols don't depend on drivers (the crates that run them), and drivers don't
-//! depend on protocols. Only the crates marked `Both` may depend on both.
+//! `paxos-process` in the middle: it defines a *process*, a protocol's pure state machine. Protocols don't depend on
+//! drivers (the crates that run processes), and drivers don't depend on protocols. Only the crates marked `Both` may
+//! depend on both.
 
 use self::Layer::{Both, Driver, Pure};
 use super::Failure;
@@ -154,12 +155,12 @@ enum Layer {
 pub(crate) fn check(crates: &[Crate]) -> Vec<Failure> {
     let mut failures = Vec::new();
     for krate in crates {
-        let mut report = |problem: String, help: String| {
+        let mut add_failure = |problem: String, help: String| {
             failures.push(Failure::new(krate.manifest_path(), format!("{} {problem}", krate.name), help));
         };
 
-        let Some((_, _, allowed)) = ALLOWED.iter().find(|(_, name, _)| *name == krate.name) else {
-            report(
+        let Some((_, _, allowed_dependencies)) = ALLOWED.iter().find(|(_, name, _)| *name == krate.name) else {
+            add_failure(
                 "is missing from the table of allowed dependencies".to_owned(),
                 format!("add a row to `ALLOWED` in {TABLE_PATH}, and describe the crate's place in ARCHITECTURE.md"),
             );
@@ -167,9 +168,10 @@ pub(crate) fn check(crates: &[Crate]) -> Vec<Failure> {
         };
 
         let dependencies = krate.dependencies.iter().filter(|dependency| dependency.in_workspace && !dependency.is_dev);
-        let is_allowed = |name: &str| *allowed == ANYTHING || contains_word(allowed, short_name(name));
+        let is_allowed =
+            |name: &str| *allowed_dependencies == ANYTHING || contains_word(allowed_dependencies, short_name(name));
         for dependency in dependencies.filter(|dependency| !is_allowed(&dependency.name)) {
-            report(
+            add_failure(
                 format!("is not allowed to depend on {}", dependency.name),
                 format!("remove the dependency or, if it is deliberate, add it to {TABLE_PATH} and to ARCHITECTURE.md"),
             );
@@ -181,14 +183,14 @@ pub(crate) fn check(crates: &[Crate]) -> Vec<Failure> {
 /// Checks that every row of [`ALLOWED`] belongs to an existing crate. A leftover row would let a new crate with the
 /// same name pass without anyone deciding on its dependencies.
 pub(crate) fn check_stale_rows(crates: &[Crate]) -> Vec<Failure> {
-    ALLOWED
-        .iter()
-        .filter(|(_, name, _)| !crates.iter().any(|krate| krate.name == *name))
-        .map(|(_, name, _)| {
+    let mut failures = Vec::new();
+    for (_, name, _) in ALLOWED {
+        if !crates.iter().any(|krate| krate.name == *name) {
             let problem = format!("{name} is in the table of allowed dependencies, but not in the workspace");
-            Failure::new(TABLE_PATH, problem, "remove its row from `ALLOWED`")
-        })
-        .collect()
+            failures.push(Failure::new(TABLE_PATH, problem, "remove its row from `ALLOWED`"));
+        }
+    }
+    failures
 }
 
 fn short_name(name: &str) -> &str {
@@ -242,14 +244,14 @@ mod tests {
     #[test]
     fn the_table_is_an_hourglass() {
         let protocols = "acceptor proposer learner basic fast multi raft cas instances protocols";
-        for (layer, name, allowed) in ALLOWED {
-            let mut dependencies = allowed.split_whitespace();
+        for (layer, name, allowed_dependencies) in ALLOWED {
+            let mut dependencies = allowed_dependencies.split_whitespace();
             match layer {
                 Pure => assert!(dependencies.all(|dependency| contains_word(ALL_PURE, dependency)), "{name}"),
                 Driver => assert!(!dependencies.any(|dependency| contains_word(protocols, dependency)), "{name}"),
                 Both => {}
             }
-            assert_eq!(*name == "paxos-protocols", *allowed == ALL_PURE, "{name}");
+            assert_eq!(*name == "paxos-protocols", *allowed_dependencies == ALL_PURE, "{name}");
         }
 
         let pure_names: Vec<&str> = pure_crates().map(short_name).filter(|name| *name != "protocols").collect();

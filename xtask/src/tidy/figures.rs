@@ -18,9 +18,11 @@ use crate::markdown::{links, resolve};
 /// Reports figures that have no source, and exemptions that are no longer needed.
 pub(crate) fn check(files: &[TextFile]) -> Vec<Failure> {
     let exemption_list = find(files, EXEMPTIONS_PATH).map_or("", |file| &file.text);
+    let is_checked_page =
+        |file: &&TextFile| (file.is_book_page() || file.path == "README.md") && !is_results_page(file);
+
     let mut failures = Vec::new();
-    for page in files.iter().filter(|file| (file.is_book_page() || file.path == "README.md") && !is_results_page(file))
-    {
+    for page in files.iter().filter(is_checked_page) {
         // Each line of the list has a page's file name, its exempt figures and an optional `#` comment.
         let exemption_lines =
             exemption_list.lines().filter_map(|line| line.strip_prefix(page.name())?.split('#').next());
@@ -69,19 +71,20 @@ fn find_unsourced_figures(page: &TextFile, files: &[TextFile]) -> BTreeSet<Strin
         .collect();
 
     // Look for figures in the prose and in handwritten `text` blocks.
-    let unchecked_parts =
-        authored_text.split("```").enumerate().filter(|(index, part)| index % 2 == 0 || part.starts_with("text"));
+    let parts = authored_text.split("```").enumerate();
+    let unchecked_parts = parts.filter(|(index, part)| index % 2 == 0 || part.starts_with("text"));
+
     let mut unsourced = BTreeSet::new();
     for paragraph in unchecked_parts.flat_map(|(_, part)| part.split("\n\n")) {
         let paragraph_sources = words_in_linked_files(paragraph, is_results_page);
         let paragraph = paragraph.replace('%', " percent");
+
         // Skip inline code, which is every second part between backticks.
-        let figures = paragraph.split('`').step_by(2).flat_map(find_figures);
-        unsourced.extend(
-            figures
-                .filter(|figure| !page_sources.contains(figure) && !paragraph_sources.contains(figure))
-                .map(String::from),
-        );
+        for figure in paragraph.split('`').step_by(2).flat_map(find_figures) {
+            if !page_sources.contains(figure) && !paragraph_sources.contains(figure) {
+                unsourced.insert(figure.to_owned());
+            }
+        }
     }
     unsourced
 }
@@ -97,7 +100,9 @@ fn find_figures(text: &str) -> Vec<&str> {
         let Ok(number) = word.replace(',', "").parse::<f64>() else { return false };
         let is_year = word.len() == 4 && (1970.0..2040.0).contains(&number);
         let is_large_or_decimal = number > 20.0 || word.contains('.');
-        is_listed(UNITS, after) || is_large_or_decimal && !is_year && !is_listed(IDENTIFIER_PREFIXES, before)
+        let has_unit = is_listed(UNITS, after);
+        let is_identifier = is_listed(IDENTIFIER_PREFIXES, before);
+        has_unit || (is_large_or_decimal && !is_year && !is_identifier)
     };
 
     words.array_windows().filter(is_figure).map(|[_, word, _]| *word).collect()

@@ -1,5 +1,5 @@
 //! Checks for leftovers that must not be committed: unfinished code, debugging code and a misleading spelling in
-//! scripts. Deliberate omissions are listed in `ARCHITECTURE.md` instead.
+//! `.script` files, which describe simulated runs. Deliberate omissions are listed in `ARCHITECTURE.md` instead.
 
 use super::Failure;
 use super::words::{contains_word, split_code_and_comment};
@@ -25,8 +25,8 @@ pub(crate) fn check(files: &[TextFile]) -> Vec<Failure> {
     failures
 }
 
-/// Checks that no script uses `chosen s0` as an abbreviation of `chosen below s0`. The golden tests accept both
-/// spellings, but the short one misleads readers.
+/// Checks that no script abbreviates `chosen below s0` (all slots below slot 0 are chosen) to `chosen s0`. The golden
+/// tests accept both spellings, but the short one misleads readers.
 pub(crate) fn check_script_spelling(files: &[TextFile]) -> Vec<Failure> {
     let offending_scripts =
         files.iter().filter(|file| file.path.ends_with(".script") && file.text.contains(", chosen s"));

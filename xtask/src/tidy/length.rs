@@ -1,14 +1,15 @@
-//! A source file should be readable in one sitting, so its length is limited. Tests don't count, and neither do
-//! comments or blank lines, so that a good explanation or a clear layout never forces a split.
+//! Limits the length of source files, so that each can be read in one sitting. Tests, comments and blank lines don't
+//! count, so a good explanation or a clear layout never forces a split.
 
 use super::Failure;
 use super::workspace::TextFile;
 
 pub(crate) fn check(files: &[TextFile]) -> Vec<Failure> {
     let mut failures = Vec::new();
-    for (lines, path) in longest(files, usize::MAX) {
-        if lines > LIMIT {
-            let problem = format!("the file has {lines} lines of code outside its tests. The limit is {LIMIT}");
+    for (line_count, path) in longest(files, usize::MAX) {
+        if line_count > MAX_CODE_LINES {
+            let problem =
+                format!("the file has {line_count} lines of code outside its tests. The limit is {MAX_CODE_LINES}");
             failures.push(Failure::new(path, problem, "split it into modules by topic"));
         }
     }
@@ -18,9 +19,11 @@ pub(crate) fn check(files: &[TextFile]) -> Vec<Failure> {
 /// Returns the line counts and paths of the `count` longest source files, longest first.
 pub(crate) fn longest(files: &[TextFile], count: usize) -> Vec<(usize, &str)> {
     let sources = files.iter().filter(|file| file.is_rust() && !file.is_test());
-    let length = |text| lines_without_tests(text).filter(|line| is_code(line)).count();
-    let mut lengths: Vec<(usize, &str)> = sources.map(|file| (length(&file.text), file.path.as_str())).collect();
-    lengths.sort_by(|a, b| b.cmp(a));
+    let count_code_lines = |text| lines_without_tests(text).filter(|line| is_code(line)).count();
+    let mut lengths: Vec<(usize, &str)> =
+        sources.map(|file| (count_code_lines(&file.text), file.path.as_str())).collect();
+
+    lengths.sort_by(|left, right| right.cmp(left));
     lengths.truncate(count);
     lengths
 }
@@ -30,9 +33,8 @@ fn is_code(line: &str) -> bool {
     !line.is_empty() && !line.starts_with("//")
 }
 
-/// The lines outside inline test modules. Such a module begins with `#[cfg(test)]` at the left edge and ends
-/// with the next `}` at the left edge, because rustfmt indents everything in between. A `mod tests;` whose code is in
-/// another file counts as source.
+/// Returns the lines outside inline test modules. Such a module starts with an unindented `#[cfg(test)]` and ends with
+/// the next unindented `}`, because rustfmt indents everything in between. A `mod tests;` declaration counts as source.
 pub(crate) fn lines_without_tests(text: &str) -> impl Iterator<Item = &str> {
     let mut lines = text.lines().peekable();
     std::iter::from_fn(move || {
@@ -42,11 +44,12 @@ pub(crate) fn lines_without_tests(text: &str) -> impl Iterator<Item = &str> {
             if !lines.peek().is_some_and(starts_inline_module) {
                 return attribute;
             }
+
+            // Skip to the end of the module.
             lines.by_ref().find(|line| *line == "}");
         }
         lines.next()
     })
 }
 
-/// The maximum number of lines of code in a source file.
-const LIMIT: usize = 400;
+const MAX_CODE_LINES: usize = 400;

@@ -1,5 +1,5 @@
-//! Checks that the pure crates remain state machines without a clock, random numbers or I/O, so that every tool can run
-//! them.
+//! Checks that the pure crates (the protocols) remain state machines without a clock, random numbers or I/O, so that
+//! every tool can run them.
 //!
 //! The compiler does most of the work: `xtask/no-std` builds `paxos-protocols` without the standard library, which
 //! fails if any pure crate uses it (see `xtask/tests/no_std.rs`). That also rules out hash maps, whose iteration order
@@ -17,8 +17,8 @@ use super::workspace::{Crate, TextFile, find};
 pub(crate) fn check_dependencies(crates: &[Crate]) -> Vec<Failure> {
     let mut failures = Vec::new();
     for krate in crates.iter().filter(|krate| is_pure(&krate.name)) {
-        for dependency in krate.dependencies.iter().filter(|dependency| !dependency.in_workspace && !dependency.is_dev)
-        {
+        let external_dependencies = krate.dependencies.iter().filter(|dependency| !dependency.in_workspace);
+        for dependency in external_dependencies.filter(|dependency| !dependency.is_dev) {
             let help = match (dependency.name.as_str(), dependency.optional) {
                 ("serde", true) => continue,
                 ("serde", false) => "add `optional = true` to the serde dependency".to_owned(),
@@ -36,6 +36,7 @@ pub(crate) fn check_re_exports(files: &[TextFile]) -> Vec<Failure> {
     const PROTOCOLS_LIB: &str = "crates/paxos-protocols/src/lib.rs";
     let text = find(files, PROTOCOLS_LIB).map_or("", |file| file.text.as_str());
     let problem = "paxos-protocols must re-export every other pure crate, so that the no_std test covers them all";
+
     required_re_exports()
         .filter(|re_export| !text.lines().any(|line| line == re_export))
         .map(|re_export| Failure::new(PROTOCOLS_LIB, problem, format!("add `{re_export}`")))
@@ -50,10 +51,9 @@ pub(super) fn required_re_exports() -> impl Iterator<Item = String> {
 /// Checks that the workspace forbids unsafe code and that every crate inherits the workspace's lints.
 pub(crate) fn check_lints(crates: &[Crate], files: &[TextFile]) -> Vec<Failure> {
     let table_has_entry = |path: &str, table: &str, entry: &str| {
-        find(files, path).is_some_and(|file| {
-            let mut lines = file.text.lines().skip_while(|line| line.trim() != table).skip(1);
-            lines.by_ref().take_while(|line| !line.starts_with('[')).any(|line| line.trim() == entry)
-        })
+        let Some(manifest) = find(files, path) else { return false };
+        let lines_after_heading = manifest.text.lines().skip_while(|line| line.trim() != table).skip(1);
+        lines_after_heading.take_while(|line| !line.starts_with('[')).any(|line| line.trim() == entry)
     };
 
     let mut failures = Vec::new();

@@ -12,6 +12,7 @@ pub(crate) fn check_early_returns(files: &[TextFile]) -> Vec<Failure> {
     for file in files.iter().filter(|file| file.is_rust()) {
         let mut test_indentation = None; // `None` outside a test
         let mut in_conditional = false; // whether the test's current top-level statement is a conditional
+
         for (index, line) in file.text.lines().enumerate() {
             let (code, _) = split_code_and_comment(line);
             let code = code.trim();
@@ -21,12 +22,12 @@ pub(crate) fn check_early_returns(files: &[TextFile]) -> Vec<Failure> {
                 test_indentation = Some(indentation);
             } else if code == "}" && test_indentation == Some(indentation) {
                 test_indentation = None;
-            } else if test_indentation.is_some_and(|outer| indentation == outer + 4) {
+            } else if test_indentation.is_some_and(|outer| indentation == outer + INDENT_WIDTH) {
                 // This line is one level inside the test, so it starts or continues a top-level statement.
                 let is_continuation = code.starts_with(['{', '}', ')']);
                 let is_let_else = (is_continuation || code.starts_with("let ")) && code.contains("else {");
                 let starts_conditional = code.starts_with("if ") || code.starts_with("match ") || is_let_else;
-                in_conditional = starts_conditional || is_continuation && in_conditional;
+                in_conditional = starts_conditional || (is_continuation && in_conditional);
             }
 
             if test_indentation.is_some() && in_conditional && contains_word(code, "return") {
@@ -43,20 +44,23 @@ pub(crate) fn check_early_returns(files: &[TextFile]) -> Vec<Failure> {
 /// Checks that `cargo xtask ci --long` runs every test that is marked `#[ignore = "long"]`.
 pub(crate) fn check_long_tests(files: &[TextFile]) -> Vec<Failure> {
     let ci_source = find(files, CI_STEPS_PATH).map_or("", |file| &file.text);
+
     let is_run_by_ci = |file: &TextFile| {
         let test_binary = file.path.split_once("/tests/").and_then(|(_, rest)| rest.split(['/', '.']).next());
         let mut steps_with_ignored_tests = ci_source.lines().filter(|line| line.contains("-- --ignored"));
         test_binary.is_some_and(|name| steps_with_ignored_tests.any(|line| line.contains(&format!("--test {name} "))))
     };
+
     let has_long_tests = |file: &TextFile| file.text.lines().any(|line| line.trim() == "#[ignore = \"long\"]");
 
-    let forgotten_files = files.iter().filter(|file| file.is_rust() && has_long_tests(file) && !is_run_by_ci(file));
+    let files_not_run = files.iter().filter(|file| file.is_rust() && has_long_tests(file) && !is_run_by_ci(file));
     let problem = "this file contains long tests that `cargo xtask ci --long` never runs";
     let help = format!(
         "put them in a test program under tests/, and add `--test PROGRAM` to a step in {CI_STEPS_PATH} that passes \
          `-- --ignored`"
     );
-    forgotten_files.map(|file| Failure::new(&file.path, problem, &help)).collect()
+    files_not_run.map(|file| Failure::new(&file.path, problem, &help)).collect()
 }
 
+const INDENT_WIDTH: usize = 4;
 const CI_STEPS_PATH: &str = "xtask/src/ci.rs";

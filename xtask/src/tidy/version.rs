@@ -8,18 +8,18 @@ use super::workspace::{Crate, TextFile, find};
 /// release's own commit may have that release's version. Later commits need a higher version that ends in `-dev`.
 pub(crate) fn check(crates: &[Crate], files: &[TextFile], earlier_tags: &[String]) -> Vec<Failure> {
     let changelog = find(files, CHANGELOG_PATH).map_or("", |file| &file.text);
-    let sections = || changelog.split("\n## ").skip(1).map(|section| section.split_once('\n').unwrap_or((section, "")));
+    let sections = || changelog_sections(changelog);
     let has_unreleased_changes = sections().any(|(title, text)| title == "Unreleased" && !text.trim().is_empty());
     let last_release = sections().filter_map(|(title, _)| parse_version(title.split(' ').next()?)).max();
 
-    let Some(version) = crates.iter().find(|krate| krate.name == VERSIONED_CRATES[0]).map(|krate| &krate.version)
-    else {
+    let Some(main_crate) = crates.iter().find(|krate| krate.name == VERSIONED_CRATES[0]) else {
         return Vec::new();
     };
+    let version = &main_crate.version;
 
-    let mut failures = Vec::new();
     let is_dev = version.ends_with("-dev");
     let is_valid_dev_version = is_dev && last_release < parse_version(version);
+
     // A commit can't contain its own hash, so a heading of the form `VERSION (commit, date)` refers to an earlier
     // commit.
     let heading_has_commit =
@@ -28,6 +28,7 @@ pub(crate) fn check(crates: &[Crate], files: &[TextFile], earlier_tags: &[String
     let is_release_commit =
         !is_dev && last_release == parse_version(version) && !has_unreleased_changes && !was_released_earlier;
 
+    let mut failures = Vec::new();
     if !is_valid_dev_version && !is_release_commit {
         let problem = format!("paxos-cli's version, {version}, doesn't agree with the changelog and the git tags");
         let help = "unreleased changes need a version that is higher than the last release and ends in `-dev`. To \
@@ -40,6 +41,11 @@ pub(crate) fn check(crates: &[Crate], files: &[TextFile], earlier_tags: &[String
         failures.push(Failure::new(krate.manifest_path(), problem, format!("set `version = \"{version}\"`")));
     }
     failures
+}
+
+/// Returns the title and text of each `##` section of the changelog.
+fn changelog_sections(changelog: &str) -> impl Iterator<Item = (&str, &str)> {
+    changelog.split("\n## ").skip(1).map(|section| section.split_once('\n').unwrap_or((section, "")))
 }
 
 /// Parses a version such as `0.4.0-dev` into its numeric components.

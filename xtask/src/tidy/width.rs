@@ -10,7 +10,7 @@ pub(crate) fn check(files: &[TextFile]) -> Vec<Failure> {
     let mut failures = Vec::new();
     for file in files {
         for line in find_long_lines(file) {
-            let preview: String = line.trim_start().chars().take(40).collect();
+            let preview: String = line.trim_start().chars().take(PREVIEW_CHARS).collect();
             let problem = format!("comments and Markdown must be wrapped at {MAX_COLUMNS} columns");
             failures.push(Failure::new(&file.path, problem, format!("wrap the line \"{preview}…\"")));
         }
@@ -20,18 +20,19 @@ pub(crate) fn check(files: &[TextFile]) -> Vec<Failure> {
 
 /// Returns the lines of prose in `file` that are too wide and could be wrapped.
 fn find_long_lines(file: &TextFile) -> Vec<String> {
-    let is_markdown =
+    let is_checked_markdown =
         file.path.ends_with(".md") && !GENERATED_PAGES.contains(&file.name()) && !EXEMPT_FILES.contains(&file.name());
-    if !is_markdown && !file.is_rust() {
+    if !is_checked_markdown && !file.is_rust() {
         return Vec::new();
     }
 
-    let authored_text = if is_markdown { without_excerpts(&file.text) } else { file.text.clone() };
+    let authored_text = if is_checked_markdown { without_excerpts(&file.text) } else { file.text.clone() };
     let mut long_lines = Vec::new();
     let mut in_code_block = false;
     for line in authored_text.lines() {
-        let text = if is_markdown { Some(line) } else { comment_text(line) };
+        let text = if is_checked_markdown { Some(line) } else { comment_text(line) };
         let Some(text) = text.map(str::trim_start) else {
+            // A line of Rust code ends the comment, and any code block in it.
             in_code_block = false;
             continue;
         };
@@ -59,5 +60,7 @@ fn can_be_wrapped(text: &str) -> bool {
 }
 
 const MAX_COLUMNS: usize = 120;
-/// The essay's sources, and the labs' hints, which are printed verbatim and wrapped by the terminal.
+const PREVIEW_CHARS: usize = 40;
+/// The sources of the essay "Invent Paxos", and the labs' hints, which are printed verbatim and wrapped by the
+/// terminal.
 const EXEMPT_FILES: [&str; 3] = ["invent-paxos.md", "invent.zh.md", "hints.md"];

@@ -43,6 +43,7 @@ impl Workspace {
         let git_output = Command::new("git").args(["tag", "--no-contains", "HEAD"]).current_dir(root).output();
         let git_stdout = git_output.map(|output| output.stdout).unwrap_or_default();
         let earlier_tags = String::from_utf8_lossy(&git_stdout).lines().map(str::to_owned).collect();
+
         Ok(Self { crates: read_crates(root)?, files: files::read_all(root)?, earlier_tags })
     }
 }
@@ -69,12 +70,14 @@ fn read_crates(root: &Path) -> Result<Vec<Crate>> {
     let metadata: Value =
         serde_json::from_slice(&output.stdout).context("cannot parse the output of `cargo metadata`")?;
     let packages = array_or_empty(&metadata["packages"]);
-    let names: BTreeSet<&str> = packages.iter().map(|package| str_or_empty(&package["name"])).collect();
+    let member_names: BTreeSet<&str> = packages.iter().map(|package| str_or_empty(&package["name"])).collect();
     let default_members = array_or_empty(&metadata["workspace_default_members"]);
-    Ok(packages
-        .iter()
-        .map(|package| parse_crate(root, package, &names, default_members.contains(&package["id"])))
-        .collect())
+
+    let to_crate = |package: &Value| {
+        let is_default_member = default_members.contains(&package["id"]);
+        parse_crate(root, package, &member_names, is_default_member)
+    };
+    Ok(packages.iter().map(to_crate).collect())
 }
 
 /// Converts a package from `cargo metadata`. `member_names` contains the names of all the workspace's crates.

@@ -1,4 +1,4 @@
-//! Tests the output and exit codes of the `paxos-proof` program.
+//! Tests the output and exit codes of the `paxos-proof` program, which proves the protocols safe with the z3 solver.
 //!
 //! The expected output is in `tests/output`, and the book quotes some of it. Set `UPDATE_GOLDEN=1` to regenerate these
 //! files.
@@ -12,32 +12,32 @@ use paxos_needs::needs;
 #[needs("z3")]
 #[test]
 fn basic_paxos_is_proved() {
-    assert_golden_output("basic", 0, "basic.txt");
+    assert_golden_output("basic", EXIT_PROVED, "basic.txt");
 }
 
 #[needs("z3")]
 #[test]
 fn paxos_small_is_proved() {
-    assert_golden_output("small", 0, "small.txt");
+    assert_golden_output("small", EXIT_PROVED, "small.txt");
 }
 
 #[needs("z3")]
 #[test]
 fn multi_paxos_acceptor_and_proposer_are_proved() {
-    assert_golden_output("roles", 0, "roles.txt");
+    assert_golden_output("roles", EXIT_PROVED, "roles.txt");
 }
 
 #[needs("z3")]
 #[test]
 fn multi_paxos_learner_is_proved() {
-    assert_golden_output("learner", 0, "learner.txt");
+    assert_golden_output("learner", EXIT_PROVED, "learner.txt");
 }
 
 #[needs("z3")]
 #[test]
 fn counterexamples_in_the_book_are_up_to_date() {
-    assert_golden_output("basic --without ProposalsAreSafe", 1, "without.txt");
-    assert_golden_output("basic --wrong M3c", 1, "M3c.txt");
+    assert_golden_output("basic --without ProposalsAreSafe", EXIT_NOT_PROVED, "without.txt");
+    assert_golden_output("basic --wrong M3c", EXIT_NOT_PROVED, "M3c.txt");
 }
 
 #[test]
@@ -51,7 +51,7 @@ fn invalid_arguments_get_a_helpful_error() {
         ("basic --without Agreement", "expected one of ProposalsAreSafe"),
     ] {
         let (exit_code, output) = run(&mut prover_command(arguments));
-        assert!(exit_code == 2 && output.contains(expected_error), "{arguments}: {output}");
+        assert!(exit_code == EXIT_ERROR && output.contains(expected_error), "{arguments}: {output}");
     }
 }
 
@@ -59,7 +59,10 @@ fn invalid_arguments_get_a_helpful_error() {
 #[cfg_attr(not(unix), ignore = "needs Unix: Windows also searches other folders than the PATH")]
 fn missing_z3_is_an_error() {
     let (exit_code, output) = run(prover_command("basic").env("PATH", env!("CARGO_MANIFEST_DIR")));
-    assert!(exit_code == 2 && output.contains("cannot start z3") && output.contains("apt install z3"), "{output}");
+    assert!(
+        exit_code == EXIT_ERROR && output.contains("cannot start z3") && output.contains("apt install z3"),
+        "{output}"
+    );
 }
 
 /// Replaces z3 with a script that gives fixed replies. `FIRST` is its reply to the initial check that the axioms are
@@ -69,11 +72,11 @@ fn missing_z3_is_an_error() {
 fn inconclusive_z3_replies_never_count_as_a_proof() {
     let fake_z3_directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/stand-in");
     for (first_reply, later_reply, expected_code, expected_text) in [
-        ("sat", "unknown", 1, "z3 found no proof within its limits, and no counterexample"),
-        ("sat", "", 1, "z3 found no proof"),
-        ("sat", "(error \"out of memory\") unsat", 2, "out of memory"),
-        ("sat", "exit", 2, "exited without replying"),
-        ("unsat", "unsat", 2, "no model of the axioms"),
+        ("sat", "unknown", EXIT_NOT_PROVED, "z3 found no proof within its limits, and no counterexample"),
+        ("sat", "", EXIT_NOT_PROVED, "z3 found no proof"),
+        ("sat", "(error \"out of memory\") unsat", EXIT_ERROR, "out of memory"),
+        ("sat", "exit", EXIT_ERROR, "exited without replying"),
+        ("unsat", "unsat", EXIT_ERROR, "no model of the axioms"),
     ] {
         let result = run(prover_command("basic")
             .env("PATH", &fake_z3_directory)
@@ -116,5 +119,10 @@ fn prover_command(arguments: &str) -> Command {
 /// Runs a command and returns its exit code and output (stdout followed by stderr).
 fn run(command: &mut Command) -> (i32, String) {
     let output = command.output().unwrap();
-    (output.status.code().unwrap(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+    let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    (output.status.code().unwrap(), text)
 }
+
+const EXIT_PROVED: i32 = 0;
+const EXIT_NOT_PROVED: i32 = 1;
+const EXIT_ERROR: i32 = 2;

@@ -1,5 +1,8 @@
 //! Tests that the proofs of the Multi-Paxos roles cover every node that follows the roles' contracts, including one
-//! that a user writes. An edit that is safe in some of these nodes but not in all of them must make the proof fail.
+//! that a user writes.
+//!
+//! Most tests edit the prover's in-memory copy of a role so that it is safe in only some of these nodes, and expect a
+//! counterexample. The `roles` proof covers the acceptor and the proposer, and `learner` covers the learner.
 
 use paxos_needs::needs;
 use paxos_proof::{Edit, Report, Task, prove};
@@ -10,12 +13,13 @@ use crate::prove_with_edits;
 #[needs("z3")]
 #[test]
 fn proof_covers_direct_calls_to_accept() {
-    let old = "filter(|promised| ballot < *promised) {\n            refuse(from, ballot, promised, Phase::Decide";
+    let promise_check =
+        "filter(|promised| ballot < *promised) {\n            refuse(from, ballot, promised, Phase::Decide";
     assert_refuted(
         "roles",
         "PagesTellTheTruth",
         &[
-            (ACCEPTOR, old, "filter(|_| false) { refuse(from, ballot, promised, Phase::Decide"),
+            (ACCEPTOR, promise_check, "filter(|_| false) { refuse(from, ballot, promised, Phase::Decide"),
             (ACCEPTOR, "_ = self.accept(from,", "_ = self.promised <= Some(ballot) && self.accept(from,"),
             (JOINED, "voted &= self.accept(", "voted &= !self.refuses(ballot) && self.accept("),
         ],
@@ -57,9 +61,13 @@ fn proof_covers_every_way_of_constructing_a_role() {
 #[test]
 #[ignore = "long"]
 fn report_lists_public_functions_that_the_node_never_calls() {
-    let old = "/// Restores the fact that this acceptor voted in `ballot`.";
-    let new = "pub fn blank(&self) -> Self { Self::new() }";
-    let report = prove_with_edits("roles", &[(ACCEPTOR, old, new), (ACCEPTOR, "fn has_voted(", "pub fn has_voted(")]);
+    let doc_comment = "/// Restores the fact that this acceptor voted in `ballot`.";
+    let uncalled_function = "pub fn blank(&self) -> Self { Self::new() }";
+    let report = prove_with_edits(
+        "roles",
+        &[(ACCEPTOR, doc_comment, uncalled_function), (ACCEPTOR, "fn has_voted(", "pub fn has_voted(")],
+    );
+
     assert!(report.text().contains("calls to Acceptor::blank, Acceptor::has_voted,"), "{}", report.text());
 }
 

@@ -1,7 +1,7 @@
 //! End-to-end tests of the prover. They check that the proofs succeed on the real code, and fail where they should.
 //!
-//! Most tests edit the prover's in-memory copy of the source and then check the report. Its exit code is 0 if
-//! everything was proved, 1 if an invariant was not proved, and 2 if the prover rejected the code.
+//! Most tests edit the prover's in-memory copy of the source and then check the report. A *wrong rule* is a predefined
+//! edit that injects a bug.
 
 mod command;
 mod custom_nodes;
@@ -25,7 +25,9 @@ fn each_wrong_rule_breaks_its_invariant() {
     let mut failures = Vec::new();
     for rule in WRONG_RULES.iter().filter(|rule| tries_all_rules || default_rules.contains(&rule.name)) {
         let try_first = Some(rule.broken_invariant);
-        match prove(&Task { protocol: rule.protocol.into(), edits: vec![rule.edit], try_first, ..Task::default() }) {
+        let task = Task { protocol: rule.protocol.into(), edits: vec![rule.edit], try_first, ..Task::default() };
+
+        match prove(&task) {
             // Require a counterexample, because z3 giving up would show nothing about the rule.
             Report::NotProved { name, text }
                 if name == rule.broken_invariant && !text.contains("no counterexample") =>
@@ -63,7 +65,7 @@ fn an_assertion_that_can_fail_is_not_proved() {
 fn invariants_must_hold_in_the_initial_state() {
     let report =
         prove_basic_with_edit("laboratory/paxos-proof/invariants/basic.rs", "!opened(Ballot::FAST) &&", "false &&");
-    assert!(report.exit_code() == 1 && report.text().contains("all nodes are new"), "{}", report.text());
+    assert!(report.exit_code() == EXIT_NOT_PROVED && report.text().contains("all nodes are new"), "{}", report.text());
 }
 
 /// Runs the proof of Basic Paxos after replacing `old` with `new` in `file`.
@@ -76,6 +78,11 @@ fn prove_with_edits(protocol: &str, edits: &[(&'static str, &'static str, &'stat
     let edits = edits.iter().map(|&(file, old, new)| Edit { file, old, new }).collect();
     prove(&Task { protocol: protocol.into(), edits, ..Task::default() })
 }
+
+// The exit codes of a report.
+const EXIT_PROVED: u8 = 0;
+const EXIT_NOT_PROVED: u8 = 1;
+const EXIT_REJECTED: u8 = 2;
 
 const ACCEPTOR: &str = "crates/paxos-acceptor/src/single.rs";
 const PROPOSER: &str = "crates/paxos-proposer/src/single.rs";

@@ -1,13 +1,13 @@
-//! Tests that the prover isn't fooled by Rust code that an interpreter could misread, seeing safe code where rustc
-//! compiles something else.
+//! Tests that the prover isn't fooled by misleading Rust. The prover runs the source through its own interpreter, which
+//! must never see safe code where rustc compiles something else.
 //!
 //! Each test edits Basic Paxos or `paxos-small` in memory. In all but the last test, the prover must then reject the
-//! code (exit code 2) or fail to prove it (exit code 1).
+//! code or fail to prove it.
 
 use paxos_needs::needs;
 use paxos_proof::{Edit, Task, prove};
 
-use crate::{ACCEPTOR, PROPOSER, prove_basic_with_edit};
+use crate::{ACCEPTOR, EXIT_NOT_PROVED, EXIT_PROVED, EXIT_REJECTED, PROPOSER, prove_basic_with_edit};
 
 /// Appends each statement to the acceptor's `prepare` method, and checks the text and location of the error.
 #[needs("z3")]
@@ -55,7 +55,9 @@ fn unsupported_statements_are_rejected_with_their_location() {
 
         let text = report.text();
         assert!(
-            report.exit_code() == 2 && text.contains(expected_error) && text.contains(&format!("{ACCEPTOR}:")),
+            report.exit_code() == EXIT_REJECTED
+                && text.contains(expected_error)
+                && text.contains(&format!("{ACCEPTOR}:")),
             "{statement}: {text}"
         );
     }
@@ -78,12 +80,16 @@ fn items_that_change_the_meaning_of_names_are_rejected() {
     ] {
         let report =
             prove_basic_with_edit(PROPOSER, "use alloc::vec::Vec;", format!("use alloc::vec::Vec; {item}").leak());
-        assert!(report.exit_code() == 2 && report.text().contains(expected_error), "{item}: {}", report.text());
+        assert!(
+            report.exit_code() == EXIT_REJECTED && report.text().contains(expected_error),
+            "{item}: {}",
+            report.text()
+        );
     }
 
     // Overriding a default method of the `Process` trait is rejected too.
     let report = prove_basic_with_edit(PROPOSER, "fn checkpoint(", "fn step_all(&mut self) {} fn checkpoint(");
-    assert!(report.exit_code() == 2 && report.text().contains("`fn step_all"), "{}", report.text());
+    assert!(report.exit_code() == EXIT_REJECTED && report.text().contains("`fn step_all"), "{}", report.text());
 
     // So is a type that doesn't derive `Clone`.
     let report = prove_basic_with_edit(
@@ -92,7 +98,11 @@ fn items_that_change_the_meaning_of_names_are_rejected() {
          #[cfg_attr(feature = \"serde\", derive(serde::Serialize))]\nenum Stage",
         ")]\nenum Stage",
     );
-    assert!(report.exit_code() == 2 && report.text().contains("without `derive(Clone)`"), "{}", report.text());
+    assert!(
+        report.exit_code() == EXIT_REJECTED && report.text().contains("without `derive(Clone)`"),
+        "{}",
+        report.text()
+    );
 }
 
 /// If `PartialEq` isn't derived, another file could give `==` any meaning.
@@ -103,6 +113,7 @@ fn equality_must_be_derived() {
                #[cfg_attr(feature = \"serde\", derive(serde::Serialize, serde::Deserialize))]\n\
                pub struct Acceptor";
     let remove_derives = Edit { file: ACCEPTOR, old, new: ")]\npub struct Acceptor" };
+
     assert_all_rejected(
         "basic",
         "without `derive(PartialEq)`",
@@ -114,17 +125,17 @@ fn equality_must_be_derived() {
 #[test]
 fn loops_and_iterators_cannot_hide_state_changes() {
     for (old, new, expected_code, expected_text) in [
-        // In the model, the second `next` would return the same item as the first.
+        // The interpreter would return the same item from both calls to `next`.
         (
             "votes.range(slot..).next().is_some()",
             "{ let mut rest = votes.range(slot..); rest.next(); rest.next().is_some() }",
-            2,
+            EXIT_REJECTED,
             "an expression that must be pure",
         ),
         (
             "for (&slot, value) in self.chosen.range(missing..) {",
             "let mut rest = self.chosen.range(missing..); rest.next(); for (&slot, value) in rest {",
-            2,
+            EXIT_REJECTED,
             "a loop over `UsedIterator`",
         ),
         // Only the second iteration would misbehave.
@@ -132,26 +143,27 @@ fn loops_and_iterators_cannot_hide_state_changes() {
             "for (&slot, value) in self.chosen.range(missing..) {",
             "let mut last = None; for (&slot, value) in self.chosen.range(missing..) { \
              let slot = last.map_or(slot, |it| it); last = Some(slot);",
-            2,
+            EXIT_REJECTED,
             "a loop that changes a local variable",
         ),
         (
             "for (&slot, value) in self.chosen.range(missing..) {",
             "let mut all = Vec::new(); for (&slot, value) in self.chosen.range(missing..) { \
              all.extend(Some(Record::Learned(slot, value.clone())));",
-            2,
+            EXIT_REJECTED,
             "a loop that changes a local variable",
         ),
         (
             "self.learn(slot, vote.value.clone(), out);",
             "self.learn(slot, vote.value.clone(), out); self.promised = None;",
-            1,
+            EXIT_NOT_PROVED,
             "not proved: ",
         ),
     ] {
         let edits = vec![Edit { file: "crates/paxos-small/src/replica.rs", old, new }];
         let report =
             prove(&Task { protocol: "small".into(), edits, try_first: Some("MemoryIsOnDisk"), ..Task::default() });
+
         assert!(
             report.exit_code() == expected_code && report.text().contains(expected_text),
             "{new}: {}",
@@ -184,7 +196,8 @@ fn hidden_code_is_not_proved() {
                 .into(),
         ),
     ] {
-        if prove_basic_with_edit(ACCEPTOR, anchor, format!("{anchor} {addition}").leak()).exit_code() == 0 {
+        let report = prove_basic_with_edit(ACCEPTOR, anchor, format!("{anchor} {addition}").leak());
+        if report.exit_code() == EXIT_PROVED {
             wrongly_proved.push(addition);
         }
     }
@@ -192,7 +205,7 @@ fn hidden_code_is_not_proved() {
     assert!(wrongly_proved.is_empty(), "{wrongly_proved:#?}");
 }
 
-/// Redefining `implies` to return true would hide the bug, whether this is done in the code or in the invariants.
+/// Redefining the built-in `implies` to return true would hide the bug, whether in the code or in the invariants.
 #[needs("z3")]
 #[test]
 fn built_in_functions_of_the_claims_cannot_be_redefined() {
@@ -200,9 +213,14 @@ fn built_in_functions_of_the_claims_cannot_be_redefined() {
     for file in [ACCEPTOR, "laboratory/paxos-proof/invariants/basic.rs"] {
         let old = if file == ACCEPTOR { "use alloc::vec::Vec;" } else { "// ---- The history ----" };
         let new = format!("{old}\nfn implies(_: bool, _: bool) -> bool {{ true }}").leak();
+
         let report =
             prove(&Task { protocol: "basic".into(), edits: vec![bug, Edit { file, old, new }], ..Task::default() });
-        assert!(report.exit_code() == 2 && report.text().contains("the name `implies`"), "{}", report.text());
+        assert!(
+            report.exit_code() == EXIT_REJECTED && report.text().contains("the name `implies`"),
+            "{}",
+            report.text()
+        );
     }
 }
 
@@ -212,10 +230,11 @@ fn an_invariant_cannot_redefine_a_prelude_name() {
     let old = "// ---- The history ----";
     let new = "fn Ok(_: bool) -> bool { true } // ---- The history ----";
     let define_ok = Edit { file: "laboratory/paxos-proof/invariants/basic.rs", old, new };
+
     assert_all_rejected("basic", "`core::prelude::Ok(_)`", &[&[define_ok, append_to_prepare("Ok(false);")]]);
 }
 
-/// The model has only one `Quorums` value, which is the cluster's.
+/// The prover's model has only one `Quorums` value, the cluster's.
 #[needs("z3")]
 #[test]
 fn a_constant_cannot_create_other_quorums() {
@@ -231,7 +250,8 @@ fn a_command_is_distinct_from_the_value_it_wraps() {
     let edits = vec![Edit { file: "crates/paxos-small/src/replica.rs", old: "if self.lead.is_none() {", new }];
     let try_first = Some("LeaderKnowsNothingNewer");
     let report = prove(&Task { protocol: "small".into(), edits, try_first, ..Task::default() });
-    assert_eq!(report.exit_code(), 1, "{}", report.text());
+
+    assert_eq!(report.exit_code(), EXIT_NOT_PROVED, "{}", report.text());
 }
 
 /// rustc accepts each of these edits, and the acceptor then loses its promise or its vote.
@@ -343,6 +363,7 @@ fn a_constant_cannot_hide_a_call() {
 fn a_library_type_cannot_shadow_clone() {
     let old = "impl<V> Message<V> {";
     let new = "impl<V> Entry<V> { pub fn clone(&self) -> Self { Self::Noop } } impl<V> Message<V> {";
+
     assert_all_rejected(
         "small",
         "the name `clone`",
@@ -385,8 +406,8 @@ fn checked_add_is_supported_only_on_rounds() {
     assert_all_rejected("basic", "`checked_add` on anything but", &[&[ballot_edit]]);
 }
 
-/// Checks `Option::max` by having the prover verify assertions about its results. The comparison with the compiled code
-/// can't detect a bug in this rule, because `Ballot::above` may return any higher ballot.
+/// Checks the interpreter's `Option::max` by proving assertions about its results. Comparing the interpreter with the
+/// compiled code can't detect a bug here, because `Ballot::above` may return any higher ballot.
 #[needs("z3")]
 #[test]
 fn option_max_matches_the_standard_library() {
@@ -400,17 +421,20 @@ fn option_max_matches_the_standard_library() {
         edits: vec![append_to_prepare(&assertions.concat())],
         ..Task::default()
     });
-    assert_eq!(report.exit_code(), 0, "{}", report.text());
+    assert_eq!(report.exit_code(), EXIT_PROVED, "{}", report.text());
 }
 
 /// Runs the proof once for each list of edits, and asserts that it always stops with an error containing
 /// `expected_error`.
 fn assert_all_rejected(protocol: &str, expected_error: &str, edit_lists: &[&[Edit]]) {
-    let reports = edit_lists
-        .iter()
-        .map(|edits| prove(&Task { protocol: protocol.into(), edits: edits.to_vec(), ..Task::default() }));
-    let unexpected_reports: Vec<_> =
-        reports.filter(|report| report.exit_code() != 2 || !report.text().contains(expected_error)).collect();
+    let mut unexpected_reports = Vec::new();
+    for edits in edit_lists {
+        let report = prove(&Task { protocol: protocol.into(), edits: edits.to_vec(), ..Task::default() });
+        if report.exit_code() != EXIT_REJECTED || !report.text().contains(expected_error) {
+            unexpected_reports.push(report);
+        }
+    }
+
     assert!(unexpected_reports.is_empty(), "{unexpected_reports:#?}");
 }
 

@@ -2,11 +2,12 @@
 //! `misleading_code.rs` tests must apply here too, and the interpreter's extra rules for these roles must not hide any
 //! code.
 //!
-//! Each test edits the source in memory and expects the prover to reject it with exit code 2.
+//! Each test edits the source in memory and expects the prover to reject it. The `roles` proof covers the acceptor and
+//! the proposer, and `learner` covers the learner.
 
 use paxos_needs::needs;
 
-use crate::prove_with_edits;
+use crate::{EXIT_REJECTED, prove_with_edits};
 
 #[test]
 fn items_that_change_the_meaning_of_names_are_rejected_in_every_file() {
@@ -34,7 +35,7 @@ fn items_that_change_the_meaning_of_names_are_rejected_in_every_file() {
         ] {
             let report = prove_with_edits(protocol, &[(file, anchor, format!("{item} {anchor}").leak())]);
             assert!(
-                report.exit_code() == 2 && report.text().contains(expected_error),
+                report.exit_code() == EXIT_REJECTED && report.text().contains(expected_error),
                 "{file}: {item}: {}",
                 report.text()
             );
@@ -88,9 +89,9 @@ fn interpreter_rules_for_multi_paxos_cannot_hide_code() {
             "impl Learner<u64> { } impl Hash for Transfers",
             "`impl Learner",
         ),
-        // The node wouldn't replay this record, and the proof of the other roles wouldn't see the vote in the next
-        // case.
+        // The node wouldn't replay this record.
         ("learner", VOTES, "Record::Chosen(ballot, known)", "Record::Settled(known)", "`Record::Settled` as an effect"),
+        // The `roles` proof wouldn't see this vote.
         (
             "learner",
             VOTES,
@@ -120,15 +121,20 @@ fn interpreter_rules_for_multi_paxos_cannot_hide_code() {
             ".map(|it| { self.chosen = Slot(0); Entry::Command(it) })",
             "an expression that must be pure",
         ),
+        // A quiet loop may modify only what its invariant declares.
         ("roles", ELECTION, "=> self.gap = None,", "=> { self.gap = None; self.chosen = None }", "a quiet loop"),
     ] {
         let report = prove_with_edits(protocol, &[(file, old, new)]);
-        assert!(report.exit_code() == 2 && report.text().contains(expected_error), "{new}: {}", report.text());
+        assert!(
+            report.exit_code() == EXIT_REJECTED && report.text().contains(expected_error),
+            "{new}: {}",
+            report.text()
+        );
     }
 }
 
-/// The model replays each record as soon as it is written, but a real node replays nothing until it restarts. Even if
-/// `replay` hangs, the node therefore sends the false votes, which wait only for the disk.
+/// The prover's model replays each record as soon as it is written, but a real node replays only after a restart. A
+/// real node would therefore send the false votes even though `replay` hangs.
 #[needs("z3")]
 #[test]
 fn an_infinite_loop_in_replay_cannot_hide_a_message() {
@@ -142,7 +148,11 @@ fn an_infinite_loop_in_replay_cannot_hide_a_message() {
         ],
     );
 
-    assert!(report.exit_code() == 2 && report.text().contains("in the `replay` of a record"), "{}", report.text());
+    assert!(
+        report.exit_code() == EXIT_REJECTED && report.text().contains("in the `replay` of a record"),
+        "{}",
+        report.text()
+    );
 }
 
 /// The prover doesn't read the body of `other`. That function could use `Any` to discover that `V` is `Quorums`, and
@@ -150,35 +160,39 @@ fn an_infinite_loop_in_replay_cannot_hide_a_message() {
 #[needs("z3")]
 #[test]
 fn an_opaque_generic_function_cannot_replace_the_quorums() {
-    let function = "pub(super) fn other<V>(it: V) -> V where V: 'static { it } fn first_length(";
-    let define_other = (TRANSFERS, "fn first_length(", function);
+    let opaque_function = "pub(super) fn other<V>(it: V) -> V where V: 'static { it } fn first_length(";
+    let define_other = (TRANSFERS, "fn first_length(", opaque_function);
     let import_other = (VOTES, "use super::Learner;", "use super::{Learner, transfers::other};");
-    let old = "self.open.mark(ballot, upto);";
+    let replaced_statement = "self.open.mark(ballot, upto);";
     let contract = "#[before(Learner::set_voters)] fn Anything(_: Quorums) -> bool { true } // ---- Loops ----";
 
     for edits in [
-        &[define_other, import_other, (VOTES, old, "self.quorums = other(self.quorums);")][..],
+        &[define_other, import_other, (VOTES, replaced_statement, "self.quorums = other(self.quorums);")][..],
         &[
             define_other,
             import_other,
-            (VOTES, old, "self.set_voters(other(self.quorums));"),
+            (VOTES, replaced_statement, "self.set_voters(other(self.quorums));"),
             ("laboratory/paxos-proof/invariants/learner.rs", "// ---- Loops ----", contract),
         ],
     ] {
         let report = prove_with_edits("learner", edits);
-        assert!(report.exit_code() == 2 && report.text().contains("`Value` and `Quorums`"), "{}", report.text());
+        assert!(
+            report.exit_code() == EXIT_REJECTED && report.text().contains("`Value` and `Quorums`"),
+            "{}",
+            report.text()
+        );
     }
 }
 
-/// Taking a collection's first item creates a fresh symbol, which could clash with one from the path being proved. The
-/// invariants aren't trusted, so the prover must reject this.
+/// Taking a collection's first item creates a fresh solver symbol, which could clash with one from the execution path
+/// being proved. The invariants aren't trusted, so the prover must reject this.
 #[needs("z3")]
 #[test]
 fn an_invariant_cannot_share_a_symbol_with_a_path() {
     let file = "laboratory/paxos-proof/invariants/small.rs";
     let report =
         prove_with_edits("small", &[(file, "&& disk.lead.is_none()", "&& disk.chosen.keys().next() == Some(SLOT)")]);
-    assert!(report.exit_code() == 2 && report.text().contains("in an invariant"), "{}", report.text());
+    assert!(report.exit_code() == EXIT_REJECTED && report.text().contains("in an invariant"), "{}", report.text());
 }
 
 const ACCEPTOR: &str = "crates/paxos-acceptor/src/multi.rs";

@@ -1,10 +1,11 @@
-//! Tests how the prover copes with everyday refactoring. Edits that preserve behaviour must still be proved (exit code
-//! 0). If an edit renames or moves something that an invariant refers to, the prover must report what is missing (exit
-//! code 2).
+//! Tests how the prover copes with everyday refactoring. Edits that preserve behaviour must still be proved. If an edit
+//! renames or moves something that an invariant refers to, the prover must report what is missing.
+//!
+//! Each edit has the form `(file, old, new)` and applies to the prover's in-memory copy of the source.
 
 use paxos_needs::needs;
 
-use crate::{ACCEPTOR, PROPOSER, prove_with_edits};
+use crate::{ACCEPTOR, EXIT_PROVED, EXIT_REJECTED, PROPOSER, prove_with_edits};
 
 #[needs("z3")]
 #[test]
@@ -23,7 +24,7 @@ fn harmless_edits_to_basic_paxos_are_proved() {
         ],
     );
 
-    assert_eq!(report.exit_code(), 0, "{}", report.text());
+    assert_eq!(report.exit_code(), EXIT_PROVED, "{}", report.text());
 }
 
 #[needs("z3")]
@@ -49,7 +50,7 @@ fn harmless_edits_to_paxos_small_are_proved() {
         ],
     );
 
-    assert_eq!(report.exit_code(), 0, "{}", report.text());
+    assert_eq!(report.exit_code(), EXIT_PROVED, "{}", report.text());
 }
 
 #[needs("z3")]
@@ -80,7 +81,7 @@ fn harmless_edits_to_the_multi_paxos_roles_are_proved() {
 
     for (protocol, edits) in [("roles", &acceptor_and_proposer_edits[..]), ("learner", &learner_edits)] {
         let report = prove_with_edits(protocol, edits);
-        assert_eq!(report.exit_code(), 0, "{}", report.text());
+        assert_eq!(report.exit_code(), EXIT_PROVED, "{}", report.text());
     }
 }
 
@@ -109,7 +110,10 @@ fn a_name_that_no_longer_exists_is_reported() {
     ] {
         let report = prove_with_edits(protocol, edits);
         let text = report.text();
-        assert!(report.exit_code() == 2 && text.contains(expected_error) && text.contains("/invariants/"), "{text}");
+        assert!(
+            report.exit_code() == EXIT_REJECTED && text.contains(expected_error) && text.contains("/invariants/"),
+            "{text}"
+        );
     }
 }
 
@@ -122,9 +126,12 @@ fn error_for_a_moved_loop_points_to_the_invariants_attribute() {
         ("learner", &[(OPEN_SLOTS, "self.cut(upto);", extracted_loop)], "a loop in `confirm`, which does not exist"),
     ] {
         let report = prove_with_edits(protocol, edits);
+
         let text = report.text();
         assert!(
-            report.exit_code() == 2 && text.contains(expected_error) && text.contains("help: if you have moved"),
+            report.exit_code() == EXIT_REJECTED
+                && text.contains(expected_error)
+                && text.contains("help: if you have moved"),
             "{text}"
         );
         assert!(!text.contains("src/trusted"), "{text}");
@@ -142,7 +149,7 @@ fn a_moved_loop_is_proved_once_the_attribute_is_updated() {
     );
 
     let report = prove_with_edits("roles", &[EXTRACT_LOOP_EDIT, update_attribute]);
-    assert_eq!(report.exit_code(), 0, "{}", report.text());
+    assert_eq!(report.exit_code(), EXIT_PROVED, "{}", report.text());
 }
 
 /// An edit that moves the second loop of `Election::outcome` into a new function, `values_of`.
