@@ -25,11 +25,15 @@ pub(crate) const WARNING_SIGN: &str = "⚠\u{fe0e}";
 /// filled, as on the `paxos play` page.
 pub(crate) const VALUE_STAGES: [(&str, &str); 3] = [("", "voted"), ("chosen", "chosen"), ("learned", "learned")];
 /// The width of a sample box in the legend or caption.
-pub(crate) const SWATCH_WIDTH: i32 = 15;
+const SWATCH_WIDTH: i32 = 15;
 /// The horizontal space that a sample box takes up before its text.
 pub(crate) const SWATCH_INDENT: i32 = 22;
 const MAX_HEIGHT: i32 = 500;
 const FONT_SIZE: f64 = 12.0;
+/// The distance from the top of a line of text to its baseline.
+const BASELINE_OFFSET: i32 = 11;
+/// The space between the highlighted step and its frame.
+const HIGHLIGHT_PADDING: i32 = 3;
 
 /// A figure under construction. It grows downwards as panels are added.
 #[derive(Default)]
@@ -79,14 +83,21 @@ impl Area {
     pub(crate) fn union(self, other: Self) -> Self {
         let x = self.x.min(other.x);
         let y = self.y.min(other.y);
-        let width = (self.x + self.width).max(other.x + other.width) - x;
-        Self { x, y, width, height: (self.y + self.height).max(other.y + other.height) - y }
+        let right = (self.x + self.width).max(other.x + other.width);
+        let bottom = (self.y + self.height).max(other.y + other.height);
+        Self { x, y, width: right - x, height: bottom - y }
     }
 
     const fn overlaps(self, other: Self) -> bool {
         let overlaps_horizontally = self.x < other.x + other.width && other.x < self.x + self.width;
-        overlaps_horizontally && self.y < other.y + other.height && other.y < self.y + self.height
+        let overlaps_vertically = self.y < other.y + other.height && other.y < self.y + self.height;
+        overlaps_horizontally && overlaps_vertically
     }
+}
+
+/// Returns the area of the sample box for a line of text that starts at `(x, y)`.
+pub(crate) const fn swatch_area(x: i32, y: i32) -> Area {
+    Area { x: x + 1, y: y + 2, width: SWATCH_WIDTH, height: LINE_HEIGHT - 3 }
 }
 
 /// Estimates the width of the longest line.
@@ -148,13 +159,15 @@ impl Canvas {
         let centre = area.x + area.width / 2;
         let top = area.y + (area.height - text_height(lines)) / 2;
 
-        for (line, y) in lines.iter().map(AsRef::as_ref).zip((top..).step_by(LINE_HEIGHT as usize)) {
+        let line_tops = (top..).step_by(LINE_HEIGHT as usize);
+        for (line, y) in lines.iter().map(AsRef::as_ref).zip(line_tops) {
             let line_width = text_width(&[line]);
             let line_area = Area { x: centre - line_width / 2, y, width: line_width, height: LINE_HEIGHT };
             self.draw_text(line_area, centre, &format!("middle {class}"), line);
         }
 
-        Area { x: centre - text_width(lines) / 2, y: top, width: text_width(lines), height: text_height(lines) }
+        let width = text_width(lines);
+        Area { x: centre - width / 2, y: top, width, height: text_height(lines) }
     }
 
     /// Draws left-aligned, wrapped text, and returns the y coordinate below its last line.
@@ -174,7 +187,7 @@ impl Canvas {
     /// Draws one line of text that covers `area`. It is centred on `anchor_x` if its class includes `middle`, and
     /// otherwise starts there.
     fn draw_text(&mut self, area: Area, anchor_x: i32, class: &str, line: &str) {
-        let baseline = area.y + 11;
+        let baseline = area.y + BASELINE_OFFSET;
         self.shapes.push(html! {
             text class=(class.trim()) x=(anchor_x) y=(baseline) {
                 @for (index, span) in line.split('*').enumerate() {
@@ -187,7 +200,8 @@ impl Canvas {
 
     /// Draws a box with centred text.
     pub(crate) fn draw_box(&mut self, area: Area, class: &str, lines: &[impl AsRef<str>]) {
-        if !["open", "empty", "chosen"].iter().any(|kind| class.contains(kind)) {
+        let needs_background = !["open", "empty", "chosen"].iter().any(|kind| class.contains(kind));
+        if needs_background {
             // An opaque background keeps the highlight from changing the colour of a tinted box. A chosen value doesn't
             // get one, because its thick border shows its colour anyway and would hide any highlight around the box.
             self.draw_rectangle(area, "under");
@@ -224,9 +238,11 @@ impl Canvas {
     /// Draws a line that appears to pass behind the existing labels and boxes, by leaving gaps for them.
     pub(crate) fn draw_line_behind(&mut self, class: &str, from: Point, to: Point) {
         let label_areas = self.labels.iter().map(|(area, _)| area.expanded(3));
-        let obstacles: Vec<Area> = label_areas.chain(self.boxes.iter().map(|(area, _)| area.expanded(1))).collect();
+        let box_areas = self.boxes.iter().map(|(area, _)| area.expanded(1));
+        let obstacles: Vec<Area> = label_areas.chain(box_areas).collect();
         let is_hidden = |point: &Point| obstacles.iter().any(|area| area.contains(*point));
 
+        // Draw each visible stretch of the line, unless it is only one or two pixels long.
         for part in pixels_on_line(from, to).split(is_hidden).filter(|part| part.len() > 2) {
             self.draw_line(class, part[0], part[part.len() - 1]);
         }
@@ -254,8 +270,7 @@ impl Canvas {
         let y = self.bottom + GAP;
         for (class, text) in samples.chain(note.map(|text| (None, text))) {
             if let Some(class) = class {
-                let swatch = Area { x: x + 1, y: y + 2, width: SWATCH_WIDTH, height: LINE_HEIGHT - 3 };
-                self.draw_rectangle(swatch, &format!("box {class}"));
+                self.draw_rectangle(swatch_area(x, y), &format!("box {class}"));
                 x += SWATCH_INDENT;
             }
             self.bottom = self.draw_paragraph(x, y, WIDTH, "note", text);
@@ -269,7 +284,7 @@ impl Canvas {
         let marked_area = self.marked_areas.iter().copied().reduce(Area::union);
         let marked_area =
             marked_area.ok_or("the figure marks no step: use `mark` to highlight one of the events that it shows")?;
-        self.draw_highlight(marked_area.expanded(3));
+        self.draw_highlight(marked_area.expanded(HIGHLIGHT_PADDING));
         self.check_legibility(height, marked_area)?;
 
         let svg = html! {
@@ -297,7 +312,8 @@ impl Canvas {
             return Err("the figure is too wide: show fewer events".to_owned());
         }
 
-        if self.boxes.iter().any(|(area, _)| area.overlaps(marked_area.expanded(4)) && !area.overlaps(marked_area)) {
+        let frame_area = marked_area.expanded(HIGHLIGHT_PADDING + 1);
+        if self.boxes.iter().any(|(area, _)| area.overlaps(frame_area) && !area.overlaps(marked_area)) {
             return Err("the frame around the marked step touches another box".to_owned());
         }
 

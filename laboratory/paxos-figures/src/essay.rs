@@ -76,13 +76,14 @@ fn generate_files(edition: Edition, chapter: &str, strings: &StringTable) -> Res
     let mut files = Vec::new();
     let mut page = Page::new(strings);
 
-    // Playing a figure for the page also produces its static picture.
+    // Builds the runs behind a picture for the page, and saves the last one as the book's static picture.
     let mut play_figure = |figure: &chapter::Figure| {
         let runs = runs::runs_for_picture(&figure.name, strings)
             .ok_or_else(|| format!("the picture {} has no run", figure.name))?;
         if edition == Edition::English {
             let run = runs.last().expect("a picture has a run");
-            files.push((format!("src/figures/invent/{}.svg", figure.name), still::render_svg(&figure.caption, run)));
+            let path = format!("src/figures/invent/{}.svg", figure.name);
+            files.push((path, still::render_svg(&figure.caption, run)));
         }
         Ok(runs)
     };

@@ -48,7 +48,7 @@ mod canvas;
 
 mod essay;
 
-use canvas::{Area, Canvas, LINE_HEIGHT, MARGIN, SWATCH_INDENT, SWATCH_WIDTH, WIDTH};
+use canvas::{Canvas, MARGIN, SWATCH_INDENT, WIDTH, swatch_area};
 pub use essay::{Edition, essay};
 use plan::PanelKind;
 pub use plan::Plan;
@@ -67,16 +67,17 @@ pub fn draw(plan: &Plan, script: &str) -> Result<String, String> {
     let mut canvas = Canvas::default();
     canvas.bottom = canvas.draw_paragraph(MARGIN, MARGIN, WIDTH - 2 * MARGIN, "title", &plan.title);
 
-    // Consecutive message panels form one diagram, and consecutive tables share their column widths.
-    for same_kind in scenes.chunk_by(|scene, next| scene.panel.kind == next.panel.kind) {
-        match same_kind[0].panel.kind {
+    // A scene is a panel together with its part of the run. Consecutive message panels form one diagram, and
+    // consecutive tables share their column widths.
+    for scene_group in scenes.chunk_by(|scene, next| scene.panel.kind == next.panel.kind) {
+        match scene_group[0].panel.kind {
             PanelKind::Rows => {
-                for scene in same_kind {
+                for scene in scene_group {
                     rows::draw(&mut canvas, &run, scene);
                 }
             }
-            PanelKind::Messages => messages::draw(&mut canvas, &run, same_kind),
-            PanelKind::Table => tables::draw(&mut canvas, &run, same_kind),
+            PanelKind::Messages => messages::draw(&mut canvas, &run, scene_group),
+            PanelKind::Table => tables::draw(&mut canvas, &run, scene_group),
             PanelKind::Skip => {}
         }
     }
@@ -84,12 +85,13 @@ pub fn draw(plan: &Plan, script: &str) -> Result<String, String> {
     // Only tables need a legend for voted, chosen and learned values. The other panels spell this out in their labels.
     let has_panel = |kind| plan.panels.iter().any(|panel| panel.kind == kind);
     let stages = if has_panel(PanelKind::Table) { tables::legend_stages(&scenes) } else { Vec::new() };
-    canvas.draw_legend(&stages, has_panel(PanelKind::Rows).then_some("time →"));
+    let time_note = has_panel(PanelKind::Rows).then_some("time →");
+    canvas.draw_legend(&stages, time_note);
 
     // The caption starts with a sample of the highlight, because it explains the highlighted step.
     let caption_top = canvas.bottom + 10;
     let caption_width = WIDTH - 2 * MARGIN - SWATCH_INDENT;
-    canvas.draw_highlight(Area { x: MARGIN + 1, y: caption_top + 2, width: SWATCH_WIDTH, height: LINE_HEIGHT - 3 });
+    canvas.draw_highlight(swatch_area(MARGIN, caption_top));
     canvas.bottom = canvas.draw_paragraph(MARGIN + SWATCH_INDENT, caption_top, caption_width, "", &plan.caption);
 
     canvas.finish(&plan.title, &plan.caption)

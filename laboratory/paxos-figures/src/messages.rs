@@ -19,7 +19,7 @@ use order::{Fan, Row};
 const ARROW_DROP: i32 = 12;
 const CONTENT_WIDTH: i32 = WIDTH - 2 * MARGIN;
 
-/// Draws `scenes` as one diagram at the bottom of the canvas.
+/// Draws `scenes` (the panels, each with its events) as one diagram at the bottom of the canvas.
 pub(crate) fn draw(canvas: &mut Canvas, run: &Run, scenes: &[Scene<'_>]) {
     let nodes = run.node_names();
     let top = canvas.bottom + GAP;
@@ -55,7 +55,8 @@ pub(crate) fn draw(canvas: &mut Canvas, run: &Run, scenes: &[Scene<'_>]) {
     for (from, to) in std::mem::take(&mut diagram.vertical_segments) {
         diagram.canvas.draw_line_behind("arrow", from, to);
     }
-    for x in nodes.iter().map(|node| diagram.lane_centre(node)).collect::<Vec<_>>() {
+    let timeline_xs: Vec<_> = nodes.iter().map(|node| diagram.lane_centre(node)).collect();
+    for x in timeline_xs {
         canvas.draw_timeline((x, top + LINE_HEIGHT), (x, canvas.bottom));
     }
 }
@@ -80,8 +81,8 @@ impl<'a> Diagram<'a> {
 
     fn draw_heading(&mut self, heading: &str) {
         if !heading.is_empty() {
-            self.canvas.bottom =
-                self.canvas.draw_paragraph(MARGIN, self.canvas.bottom + GAP, CONTENT_WIDTH, "note", heading) - 2;
+            let top = self.canvas.bottom + GAP;
+            self.canvas.bottom = self.canvas.draw_paragraph(MARGIN, top, CONTENT_WIDTH, "note", heading) - 2;
         }
     }
 
@@ -99,7 +100,8 @@ impl<'a> Diagram<'a> {
             Row::Fans(fans) => {
                 let mut areas = Vec::new();
                 for fan in fans {
-                    let area = self.draw_fan(fan, fans.len() > 1, y);
+                    let shares_row = fans.len() > 1;
+                    let area = self.draw_fan(fan, shares_row, y);
                     areas.extend(fan.events().map(|event| (event, area)));
                 }
                 areas
@@ -113,30 +115,9 @@ impl<'a> Diagram<'a> {
     /// Draws a message's label with its arrows below it, and returns the area that they cover. `shares_row` says
     /// whether the row contains another fan.
     fn draw_fan(&mut self, fan: &Fan<'a>, shares_row: bool, y: i32) -> Area {
-        let from @ (from_x, from_y) = (self.lane_centre(&fan.send.node), y + LINE_HEIGHT + 1);
+        let from = (self.lane_centre(&fan.send.node), y + LINE_HEIGHT + 1);
         self.send_points.push((fan.send, from));
-
-        // Draw the arrows, and collect the x coordinates between which the label is centred.
-        let mut end_xs = vec![from_x];
-        for arrival in &fan.arrivals {
-            let to @ (to_x, _) = (self.lane_centre(&arrival.node), from_y + ARROW_DROP);
-            if arrival.is_lost() {
-                draw_lost_arrow(self.canvas, from, to);
-            } else {
-                draw_arrow(self.canvas, from, to);
-            }
-            end_xs.push(to_x);
-        }
-        for receiver in &fan.slow_receivers {
-            let bend @ (bend_x, _) = self.bend_point(from, receiver);
-            // If no later row continues the arrow, it ends here, between the lanes.
-            if fan.arrives_later {
-                self.canvas.draw_line("arrow", from, bend);
-            } else {
-                draw_arrow(self.canvas, from, bend);
-            }
-            end_xs.push(2 * bend_x - from_x); // centres the label on the bend
-        }
+        let mut end_xs = self.draw_fan_arrows(fan, from);
 
         let text = quote_letters(&phrase::describe_message(&fan.send.description()["sends ".len()..]));
         let label_text = if !fan.arrivals.is_empty() {
@@ -152,7 +133,8 @@ impl<'a> Diagram<'a> {
         let min_x = end_xs.iter().copied().fold(WIDTH, i32::min);
         let max_x = end_xs.iter().copied().fold(0, i32::max);
         let label_width = text_width(&[&label_text]);
-        let label_x = ((min_x + max_x - label_width) / 2).min(WIDTH - MARGIN - GAP - label_width).max(MARGIN + GAP);
+        let centred_x = (min_x + max_x - label_width) / 2;
+        let label_x = centred_x.min(WIDTH - MARGIN - GAP - label_width).max(MARGIN + GAP);
         self.canvas.draw_label(Area { x: label_x, y, width: label_width, height: LINE_HEIGHT }, "", &[label_text]);
 
         let left = min_x.min(label_x) - 4;
@@ -161,11 +143,40 @@ impl<'a> Diagram<'a> {
         Area { x: left, y: y - 1, width: right - left, height: LINE_HEIGHT + arrow_height + 6 }
     }
 
+    /// Draws a fan's arrows, and returns the x coordinates between which its label is centred, starting with the
+    /// sender's.
+    fn draw_fan_arrows(&mut self, fan: &Fan<'a>, from @ (from_x, from_y): Point) -> Vec<i32> {
+        let mut end_xs = vec![from_x];
+        for arrival in &fan.arrivals {
+            let to @ (to_x, _) = (self.lane_centre(&arrival.node), from_y + ARROW_DROP);
+            if arrival.is_lost() {
+                draw_lost_arrow(self.canvas, from, to);
+            } else {
+                draw_arrow(self.canvas, from, to);
+            }
+            end_xs.push(to_x);
+        }
+
+        for receiver in &fan.slow_receivers {
+            let bend @ (bend_x, _) = self.bend_point(from, receiver);
+            // If no later row continues the arrow, it ends here, between the lanes.
+            if fan.arrives_later {
+                self.canvas.draw_line("arrow", from, bend);
+            } else {
+                draw_arrow(self.canvas, from, bend);
+            }
+            end_xs.push(2 * bend_x - from_x); // centres the label on the bend
+        }
+        end_xs
+    }
+
     /// Returns the point at which a slow arrow bends downwards. This is where a straight arrow to `receiver` would
     /// leave the sender's lane.
     fn bend_point(&self, (from_x, from_y): Point, receiver: &str) -> Point {
         let dx = self.lane_centre(receiver) - from_x;
-        (from_x + dx.signum() * self.lane_width / 2, from_y + ARROW_DROP * self.lane_width / 2 / dx.abs().max(1))
+        let bend_x = from_x + dx.signum() * self.lane_width / 2;
+        let bend_y = from_y + ARROW_DROP * self.lane_width / 2 / dx.abs().max(1);
+        (bend_x, bend_y)
     }
 
     /// Completes the arrow of a slow or duplicated message, and returns the area that its arrival covers.
@@ -173,12 +184,14 @@ impl<'a> Diagram<'a> {
         let send = self.run.find_send(arrival);
         let send_point = self.send_points.iter().find(|(event, _)| std::ptr::eq(*event, send));
         let (_, from @ (from_x, _)) = *send_point.expect("an earlier row");
+
         let bend @ (bend_x, _) = self.bend_point(from, &arrival.node);
         let corner = (bend_x, y + ARROW_DROP / 2);
         let to_x = self.lane_centre(&arrival.node);
 
         self.vertical_segments.push((bend, corner));
         draw_arrow(self.canvas, corner, (to_x, y + ARROW_DROP));
+
         let area = Area { x: to_x.min(bend_x) - 4, y, width: (to_x - bend_x).abs() + 8, height: ARROW_DROP + 4 };
         if !is_duplicate {
             return area;

@@ -1,5 +1,5 @@
-//! Rewrites the events of a run as short phrases, so that a figure can be read without knowing the trace format. Values
-//! are wrapped in `*`, which makes them bold.
+//! Rewrites the events of a run as short phrases, so that a figure can be read without knowing the trace format, in
+//! which `n2` is a node, `b1.3` a ballot and `s0` a slot. Values are wrapped in `*`, which makes them bold.
 
 use std::collections::BTreeSet;
 
@@ -35,7 +35,10 @@ pub(crate) fn describe_message(text: &str) -> String {
 
 /// Returns the label for a proposed value. A client's write, such as `A1:x` (client A's first), becomes "write x".
 fn describe_value(value: &str) -> String {
-    value.split_once(':').map_or_else(|| format!("*{value}*"), |(_, text)| format!("write *{text}*"))
+    match value.split_once(':') {
+        Some((_, text)) => format!("write *{text}*"),
+        None => format!("*{value}*"),
+    }
 }
 
 /// Returns the label for something that a node does, or that happens to the whole cluster.
@@ -43,20 +46,22 @@ pub(crate) fn describe_event(run: &Run, event: &Event) -> String {
     let description = event.description();
     let earlier_events = || run.events.iter().take_while(|other| !std::ptr::eq(*other, event));
 
-    match (&event.kind, &description.split(' ').collect::<Vec<_>>()[..]) {
+    let words: Vec<_> = description.split(' ').collect();
+    match (&event.kind, &words[..]) {
         (EventKind::Vote { value, .. }, _) => format!("votes for {}", describe_value(value)),
         (EventKind::Learned { value }, _) => format!("learns *{value}*"),
         (EventKind::Chosen { chosen, is_conflicting }, _) => {
             let slot = chosen.slot.as_ref().map(|slot| format!(" in {slot}")).unwrap_or_default();
-            let vote = format!("votes {} in {}", chosen.value, chosen.ballot);
-            let votes = earlier_events().filter(|other| other.matches(&vote));
+            let vote_name = format!("votes {} in {}", chosen.value, chosen.ballot);
+            let votes = earlier_events().filter(|other| other.matches(&vote_name));
             let voters = join_names(votes.map(|other| &*other.node));
-            format!("*{}* is chosen{slot}{} by {voters}", chosen.value, if *is_conflicting { " too," } else { "" })
+            let conflict_note = if *is_conflicting { " too," } else { "" };
+            format!("*{}* is chosen{slot}{conflict_note} by {voters}", chosen.value)
         }
         (_, ["client", "asks", "for", value]) => format!("client asks for {}", describe_value(value)),
         (_, ["leads", "in", ballot]) => {
-            let promise = format!("Promise {ballot}");
-            let promises = earlier_events().filter(|other| other.matches(&promise));
+            let promise_name = format!("Promise {ballot}");
+            let promises = earlier_events().filter(|other| other.matches(&promise_name));
             format!("leads in {ballot}, elected with {}", join_names(promises.map(|other| &*other.peer)))
         }
         (_, ["answers", "read", number, "with", "\"\""]) => format!("read {number} returns an empty text"),
@@ -71,10 +76,15 @@ pub(crate) fn describe_event(run: &Run, event: &Event) -> String {
 
 /// Sorts and deduplicates node names, and joins them as in "n1 and n2".
 fn join_names<'a>(nodes: impl Iterator<Item = &'a str>) -> String {
-    nodes.collect::<BTreeSet<_>>().into_iter().collect::<Vec<_>>().join(" and ")
+    let sorted_names: BTreeSet<_> = nodes.collect();
+    Vec::from_iter(sorted_names).join(" and ")
 }
 
 /// Puts one-letter values in quotation marks, because in a sentence they would look like a word or a typo.
 pub(crate) fn quote_letters(text: &str) -> String {
-    ('a'..='z').fold(text.to_owned(), |text, letter| text.replace(&format!("*{letter}*"), &format!("“*{letter}*”")))
+    let mut quoted_text = text.to_owned();
+    for letter in 'a'..='z' {
+        quoted_text = quoted_text.replace(&format!("*{letter}*"), &format!("“*{letter}*”"));
+    }
+    quoted_text
 }

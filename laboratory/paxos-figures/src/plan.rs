@@ -15,7 +15,7 @@ pub struct Plan {
     pub(crate) panels: Vec<Panel>,
 }
 
-/// One section of a figure. It covers the run from the previous panel's moment to its own.
+/// One section of a figure. It covers the *period* of the run from the previous panel's `moment` to its own.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Panel {
     pub(crate) kind: PanelKind,

@@ -10,6 +10,7 @@ use crate::{
 
 /// The width reserved for the node names on the left.
 const NAME_WIDTH: i32 = 20;
+const MAX_BOX_PADDING: i32 = 12;
 
 /// The text below a column, which says what the column means for the whole cluster.
 struct Footer {
@@ -18,7 +19,7 @@ struct Footer {
     class: String,
 }
 
-/// Draws the panel for `scene` at the bottom of the canvas.
+/// Draws `scene` (a panel with its events) at the bottom of the canvas.
 pub(crate) fn draw(canvas: &mut Canvas, run: &Run, scene: &Scene<'_>) {
     let top = canvas.draw_paragraph(MARGIN, canvas.bottom + GAP, WIDTH - 2 * MARGIN, "", &scene.panel.heading);
     let nodes = run.node_names();
@@ -34,9 +35,11 @@ pub(crate) fn draw(canvas: &mut Canvas, run: &Run, scene: &Scene<'_>) {
         let widest_box = column.iter().map(|event| text_width(&box_lines(run, event)) + 6).max().unwrap_or(0);
         widest_box.max(text_width(&column_header(column[0]))).max(text_width(&footer.lines) + 4)
     };
+
     let widths: Vec<i32> = columns.iter().zip(&footers).map(min_width).collect();
-    let spare_per_column = (WIDTH - 2 * MARGIN - NAME_WIDTH - widths.iter().sum::<i32>()) / widths.len().max(1) as i32;
-    let padding = (spare_per_column - GAP).clamp(0, 12);
+    let spare_width = WIDTH - 2 * MARGIN - NAME_WIDTH - widths.iter().sum::<i32>();
+    let spare_per_column = spare_width / widths.len().max(1) as i32;
+    let padding = (spare_per_column - GAP).clamp(0, MAX_BOX_PADDING);
     let gap = (spare_per_column - padding).max(GAP - 1);
 
     let mut x = MARGIN + NAME_WIDTH + gap / 2;
@@ -94,9 +97,10 @@ fn box_lines(run: &Run, event: &Event) -> Vec<String> {
             _ => format!("promise\n{ballot}"),
         },
         EventKind::Vote { ballot, value } => {
-            let was_sent =
-                run.events.iter().any(|other| other.matches(&format!("{} sends Accepted {ballot}", event.node)));
-            format!("vote\n*{value}*\n{ballot}{}", if event.is_lost_in_crash && was_sent { "\n*sent*" } else { "" })
+            let send_name = format!("{} sends Accepted {ballot}", event.node);
+            let was_sent = run.events.iter().any(|other| other.matches(&send_name));
+            let sent_note = if event.is_lost_in_crash && was_sent { "\n*sent*" } else { "" };
+            format!("vote\n*{value}*\n{ballot}{sent_note}")
         }
         EventKind::Refusal { ballot } if event.peer == event.node => format!("*refuse*\nits own\n{ballot}"),
         EventKind::Refusal { ballot } => format!("*refuse*\n{ballot}"),
@@ -116,10 +120,9 @@ fn column_footer(run: &Run, scene: &Scene<'_>, column: &[&Event]) -> Footer {
 
     let (text, class) = match &last_event.kind {
         EventKind::Vote { ballot, value } => {
-            let has_later_vote = scene
-                .events
-                .iter()
-                .any(|event| event.step > last_event.step && event.description() == last_event.description());
+            let is_later_vote =
+                |event: &&Event| event.step > last_event.step && event.description() == last_event.description();
+            let has_later_vote = scene.events.iter().any(is_later_vote);
             let success = |text: String| (text, format!("{} chosen result", colour_class(value)));
 
             match decisions.iter().find(|decision| decision.ballot == *ballot && decision.value == *value) {

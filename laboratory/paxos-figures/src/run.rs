@@ -34,8 +34,9 @@ pub(crate) struct Scene<'a> {
 impl Run {
     /// Runs `script` and records its events.
     ///
-    /// If `is_corrected` is set, the correct protocol replaces the script's mutant. As in `paxos trace --correct`,
-    /// commands that are no longer possible are skipped, and all remaining messages are delivered at the end.
+    /// If `is_corrected` is set, the correct protocol replaces the script's mutant (a deliberately broken version). As
+    /// in `paxos trace --correct`, commands that are no longer possible are skipped, and all remaining messages are
+    /// delivered at the end.
     pub(crate) fn new(script: &str, is_corrected: bool) -> Result<Self, String> {
         let script = Script::parse(script).map_err(|error| error.to_string())?;
         let (mut header, mut commands) = script.texts();
@@ -76,6 +77,7 @@ impl Run {
             let mut event_names = panel.shown_names.iter().filter(|name| !is_column(name));
             let is_shown = |event: &&Event| event_names.clone().any(|name| event.matches(name));
             let events = events_in_period().filter(is_shown).collect();
+
             if let Some(name) = event_names.find(|name| !events_in_period().any(|event| event.matches(name))) {
                 let candidates: Vec<String> = events_in_period().map(Event::name).collect();
                 return Err(format!("no event matches {name:?}: expected one of `{}`", candidates.join("`, `")));
@@ -114,7 +116,8 @@ impl Run {
     /// which they were sent. If more arrive than were sent, the network has duplicated the last one.
     pub(crate) fn find_send(&self, arrival: &Event) -> &Event {
         let earlier_events = &self.events[..self.position(arrival)];
-        let earlier_arrivals = earlier_events.iter().filter(|event| event.name() == arrival.name()).count();
+        let earlier_arrival_count = earlier_events.iter().filter(|event| event.name() == arrival.name()).count();
+
         let is_matching_send = |event: &&Event| match &event.kind {
             EventKind::Sent { text, to } => {
                 event.node == arrival.peer && *text == arrival.description() && to.contains(&arrival.node)
@@ -125,7 +128,7 @@ impl Run {
         earlier_events
             .iter()
             .filter(is_matching_send)
-            .take(earlier_arrivals + 1)
+            .take(earlier_arrival_count + 1)
             .last()
             .expect("a message is sent before it arrives")
     }
@@ -143,12 +146,12 @@ impl<'a> Scene<'a> {
     pub(crate) fn groups(&self) -> Vec<Vec<&'a Event>> {
         let mut groups: Vec<Vec<&Event>> = Vec::new();
         for &event in &self.events {
-            let can_join = |group: &Vec<&Event>| group.iter().all(|other| event.can_group_with(other));
-            let ends_search =
-                |group: &Vec<&Event>| can_join(group) || group.iter().any(|other| event.shares_node_with(other));
-            match groups.iter_mut().rev().find(|group| ends_search(group)).filter(|group| can_join(group)) {
-                Some(group) => group.push(event),
-                None => groups.push(vec![event]),
+            let can_join = |group: &[&Event]| group.iter().all(|other| event.can_group_with(other));
+            let shares_node = |group: &[&Event]| group.iter().any(|other| event.shares_node_with(other));
+
+            match groups.iter_mut().rfind(|group| can_join(group) || shares_node(group)) {
+                Some(group) if can_join(group) => group.push(event),
+                _ => groups.push(vec![event]),
             }
         }
         groups
@@ -162,7 +165,9 @@ impl<'a> Scene<'a> {
     /// Whether the panel highlights `event`. A name that matches several groups refers to the last of them.
     pub(crate) fn marks(&self, event: &Event) -> bool {
         let groups = self.groups();
-        self.panel.marked_names.iter().filter(|name| event.matches(name)).any(|name| {
+        let mut matching_names = self.panel.marked_names.iter().filter(|name| event.matches(name));
+
+        matching_names.any(|name| {
             let last_group = groups.iter().rfind(|group| group.iter().any(|other| other.matches(name)));
             last_group.is_some_and(|group| group.iter().any(|other| std::ptr::eq(*other, event)))
         })

@@ -17,6 +17,7 @@ const CONTENT_WIDTH: i32 = WIDTH - 2 * MARGIN;
 /// The width of the column of node names, when side-by-side tables share it.
 const NAME_WIDTH: i32 = 20;
 const CELL_GAP: i32 = 5;
+const MAX_COLUMN_PADDING: i32 = 24;
 
 /// Lines of text and their CSS classes.
 #[derive(Default)]
@@ -35,64 +36,82 @@ struct ColumnContent {
     footer: StyledText,
 }
 
-/// Draws a table for each of `scenes` at the bottom of the canvas.
+/// Draws a table for each of `scenes` (the panels, each with its part of the run) at the bottom of the canvas.
 pub(crate) fn draw(canvas: &mut Canvas, run: &Run, scenes: &[Scene<'_>]) {
     // The tables go side by side if they all fit when their cells use two lines, and there are no events to list.
-    // Column 0 holds the node names, which are then drawn only once.
     let table_width = (CONTENT_WIDTH - NAME_WIDTH) / scenes.len() as i32;
-    let narrow_widths = |scene| column_widths(std::slice::from_ref(scene), '\n');
-    let fits = |scene| narrow_widths(scene)[1..].iter().sum::<i32>() <= table_width - CELL_GAP;
+    let fits = |scene| narrow_widths(scene).iter().sum::<i32>() <= table_width - CELL_GAP;
+
     if scenes.len() > 1 && scenes.iter().all(|scene| scene.events.is_empty() && fits(scene)) {
-        let top = canvas.bottom + GAP;
-        let left_edges = (MARGIN + NAME_WIDTH + CELL_GAP..).step_by(table_width as usize);
-        let heading_bottoms = scenes
-            .iter()
-            .zip(left_edges.clone())
-            .map(|(scene, x)| canvas.draw_paragraph(x, top, table_width - 2 * CELL_GAP, "", &scene.panel.heading));
-        let y = heading_bottoms.max().unwrap_or(top) + 2;
+        draw_side_by_side(canvas, scenes, table_width);
+    } else {
+        draw_stacked(canvas, run, scenes);
+    }
+}
 
-        let name_column = &column_contents(&scenes[0], '\n')[..1];
-        let name_area = Area { x: MARGIN, y, width: NAME_WIDTH + CELL_GAP, height: 2 * LINE_HEIGHT };
-        draw_table(canvas, &scenes[0], name_column, &[NAME_WIDTH], name_area);
-        for (scene, x) in scenes.iter().zip(left_edges.clone()) {
-            let bounds = Area { x, y, width: table_width - CELL_GAP, height: 2 * LINE_HEIGHT };
-            draw_table(canvas, scene, &column_contents(scene, '\n')[1..], &narrow_widths(scene)[1..], bounds);
-        }
+/// Returns a table's column widths when its cells use two lines, leaving out the column of node names.
+fn narrow_widths(scene: &Scene<'_>) -> Vec<i32> {
+    column_widths(std::slice::from_ref(scene), '\n')[1..].to_vec()
+}
 
-        // Separate the tables with vertical lines.
-        for x in left_edges.take(scenes.len()).skip(1) {
-            canvas.draw_line("time", (x - CELL_GAP, top), (x - CELL_GAP, canvas.bottom));
-        }
-        return;
+fn draw_side_by_side(canvas: &mut Canvas, scenes: &[Scene<'_>], table_width: i32) {
+    let top = canvas.bottom + GAP;
+    let left_edges = (MARGIN + NAME_WIDTH + CELL_GAP..).step_by(table_width as usize);
+
+    let mut headings_bottom = top;
+    for (scene, x) in scenes.iter().zip(left_edges.clone()) {
+        let bottom = canvas.draw_paragraph(x, top, table_width - 2 * CELL_GAP, "", &scene.panel.heading);
+        headings_bottom = headings_bottom.max(bottom);
     }
 
-    // Otherwise, stack the tables. Each one comes after a horizontal line, its heading and its events.
-    for scene in scenes {
-        canvas.draw_line("time", (MARGIN, canvas.bottom + 4), (WIDTH - MARGIN, canvas.bottom + 4));
-        canvas.bottom = canvas.draw_paragraph(MARGIN, canvas.bottom + 7, CONTENT_WIDTH, "", &scene.panel.heading);
+    // Column 0 holds the node names, which are drawn only once.
+    let y = headings_bottom + 2;
+    let name_column = &column_contents(&scenes[0], '\n')[..1];
+    let name_area = Area { x: MARGIN, y, width: NAME_WIDTH + CELL_GAP, height: 2 * LINE_HEIGHT };
+    draw_table(canvas, &scenes[0], name_column, &[NAME_WIDTH], name_area);
 
-        for event in &scene.events {
-            let text = if event.is_delivery() {
-                format!("{} → {}: {}", event.peer, event.node, phrase::describe_message(&event.description()))
-            } else {
-                format!("{}: {}", event.node, phrase::describe_event(run, event))
-            };
-            let lines = wrap(&text, CONTENT_WIDTH - GAP);
-            let area = Area {
-                x: MARGIN + 2,
-                y: canvas.bottom + 5,
-                width: text_width(&lines) + 12,
-                height: text_height(&lines) + 4,
-            };
-            canvas.draw_box(area, "open", &lines);
-            if scene.marks(event) {
-                canvas.mark(area);
-            }
-            canvas.bottom = area.y + area.height + 4;
-        }
+    for (scene, x) in scenes.iter().zip(left_edges.clone()) {
+        let bounds = Area { x, y, width: table_width - CELL_GAP, height: 2 * LINE_HEIGHT };
+        draw_table(canvas, scene, &column_contents(scene, '\n')[1..], &narrow_widths(scene), bounds);
+    }
+
+    // Separate the tables with vertical lines.
+    for x in left_edges.take(scenes.len()).skip(1) {
+        canvas.draw_line("time", (x - CELL_GAP, top), (x - CELL_GAP, canvas.bottom));
+    }
+}
+
+/// Draws the tables one below the other. Each one comes after a horizontal line, its heading and its events.
+fn draw_stacked(canvas: &mut Canvas, run: &Run, scenes: &[Scene<'_>]) {
+    for scene in scenes {
+        let line_y = canvas.bottom + 4;
+        canvas.draw_line("time", (MARGIN, line_y), (WIDTH - MARGIN, line_y));
+        canvas.bottom = canvas.draw_paragraph(MARGIN, line_y + 3, CONTENT_WIDTH, "", &scene.panel.heading);
+
+        draw_events(canvas, run, scene);
 
         let bounds = Area { x: MARGIN, y: canvas.bottom, width: CONTENT_WIDTH + CELL_GAP, height: LINE_HEIGHT };
         draw_table(canvas, scene, &column_contents(scene, ' '), &column_widths(scenes, ' '), bounds);
+    }
+}
+
+fn draw_events(canvas: &mut Canvas, run: &Run, scene: &Scene<'_>) {
+    for event in &scene.events {
+        let text = if event.is_delivery() {
+            format!("{} → {}: {}", event.peer, event.node, phrase::describe_message(&event.description()))
+        } else {
+            format!("{}: {}", event.node, phrase::describe_event(run, event))
+        };
+        let lines = wrap(&text, CONTENT_WIDTH - GAP);
+
+        let width = text_width(&lines) + 12;
+        let height = text_height(&lines) + 4;
+        let area = Area { x: MARGIN + 2, y: canvas.bottom + 5, width, height };
+        canvas.draw_box(area, "open", &lines);
+        if scene.marks(event) {
+            canvas.mark(area);
+        }
+        canvas.bottom = area.y + area.height + 4;
     }
 }
 
@@ -109,8 +128,10 @@ pub(crate) fn legend_stages(scenes: &[Scene<'_>]) -> Vec<(&'static str, &'static
 
 /// Draws one table, starting at the top left of `bounds`. The height of `bounds` is the minimum text height of a row.
 fn draw_table(canvas: &mut Canvas, scene: &Scene<'_>, columns: &[ColumnContent], widths: &[i32], bounds: Area) {
-    let padding = ((bounds.width - widths.iter().sum::<i32>()) / columns.len() as i32).min(24);
+    let spare_width = bounds.width - widths.iter().sum::<i32>();
+    let padding = (spare_width / columns.len() as i32).min(MAX_COLUMN_PADDING);
     let header_height = columns.iter().map(|column| text_height(&column.header)).fold(LINE_HEIGHT, i32::max);
+
     // Headers with a second line list the voters. A node without any votes then doesn't need a row.
     let is_row_shown = |row: &usize| {
         header_height == LINE_HEIGHT || columns[1..].iter().any(|column| !column.cells[*row].lines.is_empty())
@@ -127,12 +148,15 @@ fn draw_table(canvas: &mut Canvas, scene: &Scene<'_>, columns: &[ColumnContent],
             let text_heights = columns.iter().map(|column| text_height(&column.cells[row].lines));
             let area = Area { x, y, width, height: text_heights.fold(bounds.height, i32::max) + 2 };
             let StyledText { lines, class } = &column.cells[row];
+
             if column.name.is_empty() {
                 canvas.draw_label(area, class, lines);
             } else {
                 canvas.draw_box(area, class, lines);
             }
-            if scene.panel.marked_names.contains(&format!("{} {}", scene.view.nodes[row].name, column.name)) {
+
+            let cell_name = format!("{} {}", scene.view.nodes[row].name, column.name);
+            if scene.panel.marked_names.contains(&cell_name) {
                 canvas.mark(area);
             }
             y += area.height + CELL_GAP;
@@ -178,7 +202,11 @@ fn column_contents(scene: &Scene<'_>, separator: char) -> Vec<ColumnContent> {
     };
 
     let mut columns = vec![node_column("", "", &|node| {
-        let status = if node.up { node.leads.as_ref().map_or("", |_| " leads") } else { " down" };
+        let status = match (node.up, &node.leads) {
+            (false, _) => " down",
+            (true, Some(_)) => " leads",
+            (true, None) => "",
+        };
         format!("*{}*{}", node.name, if separator == ' ' { status } else { "" })
     })];
     if panel.shows("promise") {
@@ -189,10 +217,13 @@ fn column_contents(scene: &Scene<'_>, separator: char) -> Vec<ColumnContent> {
         let Some(name) = column.slot.clone().filter(|slot| panel.shows(slot)) else { continue };
         let decisions = decisions_in_slot(view, column);
 
-        let mut header = vec![if column.voters.is_some() { format!("{name}, voters:") } else { name.clone() }];
-        if let Some(voters) = &column.voters {
-            header.push(if column.may_change { "unknown".to_owned() } else { voters.join(" ") });
-        }
+        let header = match &column.voters {
+            Some(voters) => {
+                let voter_list = if column.may_change { "unknown".to_owned() } else { voters.join(" ") };
+                vec![format!("{name}, voters:"), voter_list]
+            }
+            None => vec![name.clone()],
+        };
 
         let prefers_learned = panel.shows("learned");
         let format_cell = |(cell, node)| to_styled_text(describe_cell(cell, column, node, &decisions, prefers_learned));
@@ -260,6 +291,7 @@ fn describe_cell(
 
     let is_voter = column.voters.as_ref().is_none_or(|voters| voters.contains(&node.name));
     let is_chosen = (is_voter || learned.is_some()) && decisions.iter().any(|decision| decision.value == *value);
+
     let text = format!("*{}*\t{detail}", abbreviate(value)).trim_end().to_owned();
     let colour = colour_class(abbreviate(value));
     match (is_chosen, learned) {

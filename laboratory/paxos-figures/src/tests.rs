@@ -1,5 +1,5 @@
-//! Checks that the figures stored in the book match their plans, and that invalid plans and illegible figures are
-//! rejected. With `UPDATE_GOLDEN=1`, the stored figures are redrawn.
+//! Checks that the figures stored in the book match their *plans* (the files in `docs/figures` that describe them), and
+//! that invalid plans and illegible figures are rejected. With `UPDATE_GOLDEN=1`, the stored figures are redrawn.
 
 mod legend;
 mod order;
@@ -32,6 +32,19 @@ fn load_plan(name: &str) -> Result<Plan, String> {
     Plan::parse(&read_file(&format!("docs/figures/{name}.figure")))
 }
 
+/// Concatenates the pages of the book's "Learning Paxos" part.
+fn learning_paxos_text() -> String {
+    let summary = read_file("docs/src/SUMMARY.md");
+    let parts = summary.split("\n# ").filter(|part| part.starts_with("Learning Paxos"));
+
+    let mut text = String::new();
+    for link in parts.flat_map(|part| part.split("](").skip(1)) {
+        let (page, _) = link.split_once(')').unwrap();
+        text += &read_file(&format!("docs/src/{page}"));
+    }
+    text.replace("\r\n", "\n")
+}
+
 #[test]
 fn stored_figures_match_their_plans() {
     let mut failures = Vec::new();
@@ -51,13 +64,7 @@ fn stored_figures_match_their_plans() {
 
 #[test]
 fn learning_paxos_shows_each_figure_with_a_link_to_its_trace() {
-    // Concatenate the pages of the book's "Learning Paxos" part.
-    let summary = read_file("docs/src/SUMMARY.md");
-    let parts = summary.split("\n# ").filter(|part| part.starts_with("Learning Paxos"));
-    let links = parts.flat_map(|part| part.split("](").skip(1));
-    let pages: String =
-        links.map(|link| read_file(&format!("docs/src/{}", &link[..link.find(')').unwrap()]))).collect();
-    let mut remaining_text = pages.replace("\r\n", "\n");
+    let mut remaining_text = learning_paxos_text();
 
     // Find each figure in the text, and remove it.
     for name in file_stems("docs/figures") {
@@ -65,6 +72,7 @@ fn learning_paxos_shows_each_figure_with_a_link_to_its_trace() {
         let script_name = workspace_path(&script).file_stem().expect("a name").display().to_string();
         let trace_name = if is_corrected { script_name + "-correct" } else { script_name };
         let markdown = format!("![{title}](figures/path/{name}.svg)\\\n[Whole trace](figures/runs/{trace_name}.svg)");
+
         assert!(remaining_text.contains(&markdown), "no page of the path has these lines:\n{markdown}");
         remaining_text = remaining_text.replace(&markdown, "");
     }
@@ -102,9 +110,9 @@ fn invalid_plans_and_oversized_figures_are_rejected() {
 fn illegible_labels_are_rejected() {
     let area = |x, y| Area { x, y, width: 40, height: 20 };
     // The second label sticks out of the figure, covers the first label, or lies on the frame of the highlight.
-    for (label_area, expected_error) in
-        [(area(340, 10), "is cut"), (area(110, 10), "overlaps"), (area(80, 50), "is crossed")]
-    {
+    let cases = [(area(340, 10), "is cut"), (area(110, 10), "overlaps"), (area(80, 50), "is crossed")];
+
+    for (label_area, expected_error) in cases {
         let mut canvas = Canvas::default();
         canvas.draw_label(area(100, 10), "", &["promise"]);
         canvas.mark(area(100, 50));

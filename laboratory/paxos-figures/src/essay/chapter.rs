@@ -1,5 +1,5 @@
 //! Parses the essay's Markdown chapter into the scenes and screens of the interactive page. Only the structure of each
-//! block matters, so this works for any language.
+//! block matters, so this works for any language. A *repair* is a proposed fix for a design that the reader has broken.
 //!
 //! A heading starts a scene, and a paragraph starts a screen. The following blocks belong to the preceding paragraph:
 //!
@@ -55,6 +55,8 @@ pub(super) fn parse_scenes(chapter: &str) -> Result<Vec<Scene>, String> {
 
     for block in chapter.split("\n\n").map(str::trim).filter(|block| !is_book_only(block)) {
         let screens = &mut scenes.last_mut().expect("there is a scene").screens;
+        let extends_screen = ["<details>", "![", "> ", "1. "].iter().any(|start| block.starts_with(start));
+
         if let Some(title) = block.strip_prefix("## ") {
             scenes.push(Scene { title: title.to_owned(), screens: Vec::new() });
         } else if block == "</details>" {
@@ -63,8 +65,9 @@ pub(super) fn parse_scenes(chapter: &str) -> Result<Vec<Scene>, String> {
             let (_, repair) =
                 screens.last_mut().and_then(|screen| screen.repairs.last_mut()).expect("a repair is open");
             repair.add_block(block)?;
-        } else if ["<details>", "![", "> ", "1. "].iter().any(|start| block.starts_with(start)) {
-            screens.last_mut().ok_or_else(|| format!("a paragraph must come before {block:?}"))?.add_block(block)?;
+        } else if extends_screen {
+            let screen = screens.last_mut().ok_or_else(|| format!("a paragraph must come before {block:?}"))?;
+            screen.add_block(block)?;
             is_in_repair = block.ends_with("</summary>");
         } else if let Some(list_screen) = screens.last_mut().filter(|screen| screen.text.ends_with("</ol>")) {
             list_screen.text += &markdown_to_html(block);
@@ -73,7 +76,9 @@ pub(super) fn parse_scenes(chapter: &str) -> Result<Vec<Scene>, String> {
         }
     }
 
-    scenes.iter().flat_map(|scene| &scene.screens).try_for_each(Screen::validate)?;
+    for screen in scenes.iter().flat_map(|scene| &scene.screens) {
+        screen.validate()?;
+    }
     Ok(scenes)
 }
 
@@ -87,11 +92,7 @@ impl Screen {
                 None => self.repairs.push((label.to_owned(), Self::default())),
             }
         } else if let Some(image) = block.strip_prefix("![") {
-            let caption_and_path = image.strip_suffix(".svg)").and_then(|image| image.split_once("]("));
-            let (caption, name) = caption_and_path
-                .and_then(|(caption, path)| Some((caption, path.split_once("figures/invent/")?.1)))
-                .ok_or("a picture must be an SVG file in figures/invent")?;
-            self.figure = Some(Figure { name: name.to_owned(), caption: caption.to_owned() });
+            self.figure = Some(parse_figure(image).ok_or("a picture must be an SVG file in figures/invent")?);
         } else {
             self.text += &markdown_to_html(block);
         }
@@ -110,6 +111,13 @@ impl Screen {
             Ok(())
         }
     }
+}
+
+/// Parses the part of a Markdown image that follows its opening `![`.
+fn parse_figure(image: &str) -> Option<Figure> {
+    let (caption, path) = image.strip_suffix(".svg)")?.split_once("](")?;
+    let (_, name) = path.split_once("figures/invent/")?;
+    Some(Figure { name: name.to_owned(), caption: caption.to_owned() })
 }
 
 /// Wraps the names of the two values in tags that give them the same colours as in the pictures. `html` must not
@@ -139,13 +147,13 @@ fn markdown_to_html(markdown: &str) -> String {
     push_html(&mut html, Parser::new(markdown));
 
     // The links become `data-chapter` attributes, which the page turns back into links when it is on the website.
-    let html = html.replace("<a href=\"src/", "<a href=\"").replace("<a href=\"", "<a data-chapter=\"");
+    let mut html = html.replace("<a href=\"src/", "<a href=\"").replace("<a href=\"", "<a data-chapter=\"");
 
     // When bold text ends with punctuation, Markdown needs a space before the next Chinese character. The page doesn't,
     // so remove it.
-    let html = ["：", "，", "。"].iter().fold(html, |html, punctuation| {
-        html.replace(&format!("{punctuation}</strong> "), &format!("{punctuation}</strong>"))
-    });
+    for punctuation in ["：", "，", "。"] {
+        html = html.replace(&format!("{punctuation}</strong> "), &format!("{punctuation}</strong>"));
+    }
 
     // Use single quotes for attributes, because they don't need escaping in JSON.
     html.trim().replace(">\n<", "><").replace('\n', " ").replace("=\"", "='").replace("\">", "'>")

@@ -1,4 +1,5 @@
-//! A simplified model of three nodes that choose one value by following the rules of a [`Design`].
+//! A simplified model of three nodes that choose one value by following the rules of a [`Design`]. The rule numbers in
+//! this file refer to [`Rule`].
 //!
 //! A move is a complete exchange of a message and its reply. A proposer normally casts the first vote for its own
 //! proposal. A test checks that, with all seven rules, each move has the same effect as on the replicas of
@@ -18,6 +19,8 @@ pub(super) const N1: NodeId = NodeId(1);
 pub(super) const N2: NodeId = NodeId(2);
 pub(super) const N3: NodeId = NodeId(3);
 pub(super) const NODES: [NodeId; 3] = [N1, N2, N3];
+/// Stands in for the proposer in a ballot that doesn't identify one.
+pub(super) const NO_OWNER: NodeId = NodeId(0);
 
 /// One of the two values that the nodes choose between.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -27,8 +30,8 @@ pub(super) enum Colour {
 }
 
 impl Colour {
-    /// Returns the value that this node's client wants.
-    pub(super) fn wanted_by(node: NodeId) -> Self {
+    /// Returns the value that this node's client requests.
+    pub(super) fn requested_by(node: NodeId) -> Self {
         if node == N3 { Self::Green } else { Self::Blue }
     }
 
@@ -141,8 +144,14 @@ pub(super) struct Node {
     pub(super) proposal: Option<Proposal>,
     /// The highest ballot that the node has used, or has seen in a refusal of one of its requests.
     pub(super) highest_ballot: Option<Ballot>,
-    /// The promise and vote that survive a restart.
-    disk: (Option<Ballot>, Option<Vote>),
+    disk: DurableState,
+}
+
+/// The promise and vote that survive a restart.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+struct DurableState {
+    promise: Option<Ballot>,
+    vote: Option<Vote>,
 }
 
 /// A proposal in flight, and its progress so far.
@@ -220,7 +229,7 @@ impl Cluster {
                 events.push(Event::Crashed(id));
             }
             Move::Restart(id) => {
-                let disk @ (promise, vote) = self.node(id).disk;
+                let disk @ DurableState { promise, vote } = self.node(id).disk;
                 let is_silent = self.design.has_flaw(Flaw::PauseAfterRestart);
                 *self.node_mut(id) = Node { is_silent, promise, vote, disk, ..Node::default() };
                 events.push(Event::Restarted(id));
@@ -233,7 +242,9 @@ impl Cluster {
     /// Starts a new attempt at node `id`, with a ballot above all those that the node knows of.
     fn open_ballot(&mut self, id: NodeId) -> Ballot {
         // Without rule 5, a ballot doesn't identify its proposer, so two attempts can share it.
-        let owner = if self.design.has_ballots() && !self.design.has_rule(Rule::OwnBallot) { NodeId(0) } else { id };
+        let are_ballots_shared = self.design.has_ballots() && !self.design.has_rule(Rule::OwnBallot);
+        let owner = if are_ballots_shared { NO_OWNER } else { id };
+
         let node = self.node_mut(id);
         let ballot = Ballot::above(node.highest_ballot.max(node.promise), owner).expect("a run has few ballots");
 
@@ -259,38 +270,44 @@ impl Cluster {
         }
     }
 
-    /// Selects a value from the reported votes (rules 3 and 6) and proposes it. `report` is the vote of the node that
-    /// was asked.
+    /// Proposes a value in `ballot`. `peer_report` is the vote that the other node reported in phase 1.
     fn propose(
         &mut self,
         id: NodeId,
         ballot: Ballot,
-        report: Option<Vote>,
+        peer_report: Option<Vote>,
         own_vote: OwnVote,
         events: &mut Vec<Event>,
     ) {
         // Without rule 3, a proposer ignores even its own earlier vote. A node that only copies values keeps its first.
-        let own_report =
-            self.node(id).vote.filter(|_| self.design.has_rule(Rule::AskFirst) || !self.design.has_votes());
-        let mut votes = own_report.into_iter().chain(report);
-        let adopted_vote = if self.design.has_rule(Rule::HighestBallot) {
-            votes.max_by_key(|vote| vote.ballot)
-        } else if self.design.has_flaw(Flaw::LowestBallot) {
-            votes.min_by_key(|vote| vote.ballot)
-        } else if self.design.has_flaw(Flaw::MostFrequent) {
-            let all_votes = votes.clone();
-            votes.min_by_key(|vote| Reverse(all_votes.clone().filter(|other| other.value == vote.value).count()))
-        } else {
-            votes.next()
-        };
+        let considers_own_vote = self.design.has_rule(Rule::AskFirst) || !self.design.has_votes();
+        let own_report = if considers_own_vote { self.node(id).vote } else { None };
+        let reports = [own_report, peer_report];
+        let value = self.select_report(reports).map_or(Colour::requested_by(id), |report| report.value);
 
-        let vote = Vote { ballot, value: adopted_vote.map_or(Colour::wanted_by(id), |vote| vote.value) };
+        let vote = Vote { ballot, value };
         let has_voted = own_vote == OwnVote::Cast && self.cast_vote(id, id, vote).is_ok();
         let voters = if has_voted { NodeSet::only(id) } else { NodeSet::EMPTY };
         self.node_mut(id).proposal = Some(Proposal { vote, reached: NodeSet::only(id), voters });
 
-        events.push(Event::Proposed { node: id, vote, reports: [own_report, report] });
+        events.push(Event::Proposed { node: id, vote, reports });
         self.count_votes(id, events);
+    }
+
+    /// Selects the reported vote whose value the proposer adopts (rules 3 and 6).
+    fn select_report(&self, reports: [Option<Vote>; 2]) -> Option<Vote> {
+        let mut votes = reports.into_iter().flatten();
+        if self.design.has_rule(Rule::HighestBallot) {
+            votes.max_by_key(|vote| vote.ballot)
+        } else if self.design.has_flaw(Flaw::LowestBallot) {
+            votes.min_by_key(|vote| vote.ballot)
+        } else if self.design.has_flaw(Flaw::MostFrequent) {
+            // Unlike `max_by_key`, `min_by_key` returns the first vote in a tie.
+            let frequency = |value| reports.iter().flatten().filter(|vote| vote.value == value).count();
+            votes.min_by_key(|vote| Reverse(frequency(vote.value)))
+        } else {
+            votes.next()
+        }
     }
 
     /// Delivers the proposal of `from` to `to`, and records the reply at the proposer.
@@ -345,17 +362,18 @@ impl Cluster {
         if design.has_flaw(Flaw::HolderLock) && from != to && node.lock_holder != Some(from) {
             return Err(Refusal::NotLockHolder);
         }
+
         let is_vote_final =
             !design.has_rule(Rule::VoteAgain) || (design.has_flaw(Flaw::RefuseIfLearned) && node.learned.is_some());
-        if let Some(earlier_vote) = node.vote.filter(|_| is_vote_final) {
+        if is_vote_final && let Some(earlier_vote) = node.vote {
             return Err(Refusal::Voted(earlier_vote.value));
         }
 
-        let is_promise = design.has_rule(Rule::OwnBallot) && !design.has_flaw(Flaw::VoteIsNoPromise);
+        let is_vote_a_promise = design.has_rule(Rule::OwnBallot) && !design.has_flaw(Flaw::VoteIsNoPromise);
         self.update_node(to, |node| {
             node.vote = Some(vote);
             node.lock_holder = None;
-            if is_promise {
+            if is_vote_a_promise {
                 node.promise = Some(vote.ballot);
             }
         });
@@ -368,11 +386,11 @@ impl Cluster {
         let node = self.node_mut(id);
 
         if design.has_flaw(Flaw::WriteAfterSending) {
-            node.disk = (node.promise, node.vote); // the disk lags one reply behind
+            node.disk = DurableState { promise: node.promise, vote: node.vote }; // the disk lags one reply behind
         }
         update(node);
         if design.has_rule(Rule::Disk) {
-            node.disk = (node.promise, node.vote);
+            node.disk = DurableState { promise: node.promise, vote: node.vote };
         }
     }
 
@@ -395,7 +413,8 @@ impl Cluster {
             self.learn(id, vote.value, events);
         }
 
-        if (has_enough_votes && self.design.has_votes()) || self.running_peers(id).is_subset(reached) {
+        let has_reached_all_peers = self.running_peers(id).is_subset(reached);
+        if (has_enough_votes && self.design.has_votes()) || has_reached_all_peers {
             self.node_mut(id).proposal = None;
         }
     }
@@ -410,7 +429,7 @@ impl Cluster {
     fn on_timeout(&mut self, id: NodeId, events: &mut Vec<Event>) {
         events.push(Event::TimedOut(id));
         match self.design.flaw {
-            Some(Flaw::SkipSilent) => self.learn(id, Colour::wanted_by(id), events),
+            Some(Flaw::SkipSilent) => self.learn(id, Colour::requested_by(id), events),
             Some(Flaw::BlueWinsTies) => self.learn(id, Colour::Blue, events),
             Some(Flaw::PauseAfterRestart) => self.node_mut(id).is_silent = false,
             _ => self.node_mut(id).lock_holder = None,

@@ -1,7 +1,8 @@
 //! The game in which the reader controls three nodes that choose a single value. This file decides which moves are
 //! available and when the game is won or lost.
 //!
-//! The two proposers, n1 and n3, have clients and are drawn on the left and right, with n2 between them.
+//! The two proposers, n1 and n3, have clients and are drawn on the left and right, with n2 between them. The reader
+//! *attacks* a [`Design`], which follows some of the numbered [`Rule`]s, by looking for moves that make it fail.
 
 mod cards;
 mod drawing;
@@ -106,9 +107,12 @@ impl DecisionGame {
 
     /// Whether a deadlock would be apparent to the reader, which usually requires that a proposer has run into it.
     fn is_deadlock_visible(&self) -> bool {
-        let is_waiting =
-            |id| self.cluster.node(id).highest_ballot.is_some() && self.cluster.node(id).proposal.is_none();
+        let is_waiting = |id| {
+            let node = self.cluster.node(id);
+            node.highest_ballot.is_some() && node.proposal.is_none()
+        };
         let has_voted = |id| self.cluster.node(id).vote.is_some();
+
         self.cluster.design.has_flaw(Flaw::OneProposer)
             || PROPOSERS.into_iter().any(is_waiting)
             || PROPOSERS.into_iter().all(has_voted)
@@ -177,14 +181,14 @@ impl DecisionGame {
         let needs_attempt = node.highest_ballot.is_none() || (design.has_ballots() && node.learned.is_none());
 
         // Concurrent attempts cause the failure in scene 5, which rule 3 doesn't fix, so earlier scenes forbid them.
-        let one_at_a_time = design == Design::up_to(Rule::VoteAgain)
+        let forbids_concurrent_attempts = design == Design::up_to(Rule::VoteAgain)
             || (design == Design::up_to(Rule::AskFirst) && self.goal == Goal::TestRepair);
-        let is_busy = |id| self.cluster.node(id).proposal.is_some();
+        let has_proposal_in_flight = |id| self.cluster.node(id).proposal.is_some();
 
         self.attempts_left > 0
             && needs_attempt
-            && !is_busy(id)
-            && !(one_at_a_time && PROPOSERS.into_iter().any(is_busy))
+            && !has_proposal_in_flight(id)
+            && !(forbids_concurrent_attempts && PROPOSERS.into_iter().any(has_proposal_in_flight))
     }
 
     /// Returns the rule that caused a refusal or a change of value in `event`, if there was one.
@@ -197,7 +201,7 @@ impl DecisionGame {
             Event::Proposed { vote, reports: [Some(own_vote), _], .. } if own_vote.value != vote.value => {
                 Rule::HighestBallot
             }
-            Event::Proposed { node, vote, .. } if vote.value != Colour::wanted_by(node) => Rule::AskFirst,
+            Event::Proposed { node, vote, .. } if vote.value != Colour::requested_by(node) => Rule::AskFirst,
             _ => return None,
         };
         Some(rule)
@@ -220,20 +224,26 @@ impl DecisionGame {
             self.refused_proposals += 1;
         }
 
-        // Track which rule blocked the attack. If n2 knew the answer only from its disk, rule 7 gets the credit.
         if self.goal == Goal::TestRepair {
-            let rule = events.iter().find_map(|event| self.responsible_rule(*event));
-            let is_sent_to_n2 = matches!(next_move, Move::Prepare(_, N2) | Move::Deliver(_, N2));
-            let is_from_disk = self.n2_relies_on_disk && is_sent_to_n2 && events.iter().any(depends_on_reply);
-            self.defending_rule =
-                self.defending_rule.max(rule.map(|rule| if is_from_disk { Rule::Disk } else { rule }));
+            self.update_defending_rule(next_move, &events);
 
             // After a restart, n2 relies on its disk until it promises or votes again.
-            self.n2_relies_on_disk =
-                next_move == Move::Restart(N2) || (self.n2_relies_on_disk && n2_before == *self.cluster.node(N2));
+            let is_n2_unchanged = n2_before == *self.cluster.node(N2);
+            self.n2_relies_on_disk = next_move == Move::Restart(N2) || (self.n2_relies_on_disk && is_n2_unchanged);
         }
 
         events
+    }
+
+    /// Credits the rule that blocked the attack in `last_move`, if any. If n2's reply came from its disk, that is rule
+    /// 7.
+    fn update_defending_rule(&mut self, last_move: Move, events: &[Event]) {
+        let Some(rule) = events.iter().find_map(|event| self.responsible_rule(*event)) else { return };
+
+        let is_sent_to_n2 = matches!(last_move, Move::Prepare(_, N2) | Move::Deliver(_, N2));
+        let is_from_disk = self.n2_relies_on_disk && is_sent_to_n2 && events.iter().any(depends_on_reply);
+        let credited_rule = if is_from_disk { Rule::Disk } else { rule };
+        self.defending_rule = self.defending_rule.max(Some(credited_rule));
     }
 }
 
@@ -242,7 +252,7 @@ fn depends_on_reply(event: &Event) -> bool {
     match *event {
         Event::ProposalDelivered { reply: Err(_), .. } | Event::PrepareDelivered { reply: Err(_), .. } => true,
         Event::Proposed { node, vote, reports: [own_vote, _] } => {
-            vote.value != own_vote.map_or(Colour::wanted_by(node), |own_vote| own_vote.value)
+            vote.value != own_vote.map_or(Colour::requested_by(node), |own_vote| own_vote.value)
         }
         _ => false,
     }
@@ -340,17 +350,20 @@ impl DecisionGame {
         // The task that tests rule 4 already has rule 5 enabled, but rule 5 is never credited with a defence.
         let newest_rule =
             RULES.into_iter().rfind(|rule| *rule != Rule::OwnBallot && self.cluster.design.has_rule(*rule));
+
         if !is_paxos && self.defending_rule != newest_rule {
             return localise!(strings, "held-without-repair");
         }
 
         let headline = localise!(strings, if is_paxos { "paxos-holds" } else { "repair-holds" });
         let reason = self.defending_rule.map(|rule| localise!(strings, &format!("held-by-{}", rule as u8)));
-        let outcome = match NODES.into_iter().find(|id| self.cluster.node(*id).is_down) {
-            _ if !is_decided(&self.cluster) => Some(localise!(strings, "held-undecided")),
-            Some(node) => Some(localise!(strings, "held-with-crash", node)),
-            None => None,
+        let outcome = if is_decided(&self.cluster) {
+            let crashed_node = NODES.into_iter().find(|id| self.cluster.node(*id).is_down);
+            crashed_node.map(|node| localise!(strings, "held-with-crash", node))
+        } else {
+            Some(localise!(strings, "held-undecided"))
         };
+
         strings.paragraph([headline].into_iter().chain(reason).chain(outcome))
     }
 }

@@ -1,5 +1,5 @@
 //! The protocol designs that the essay goes through on the way to Paxos. Each one follows some of the seven rules, and
-//! may include a flawed repair.
+//! may include a flawed *repair*: a plausible fix for the previous design that doesn't work.
 
 /// The seven rules of Paxos, numbered as in the essay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -106,7 +106,7 @@ impl Design {
         self.has_rule(Rule::AskFirst) && self.has_rule(Rule::Majority)
     }
 
-    /// The number of votes that a proposer needs before it responds to its client.
+    /// Returns how many of the three nodes must vote for a value before its proposer responds to the client.
     pub(super) fn required_votes(self) -> usize {
         if self.has_flaw(Flaw::WaitForAll) || self.has_flaw(Flaw::SkipSilent) {
             3

@@ -42,13 +42,14 @@ fn play_attempts() -> Vec<Attempt> {
     let mut cluster = Cluster::new(Design::up_to(Rule::HighestBallot));
     let mut attempts = Vec::new();
 
-    for next_move in [
+    let moves = [
         Move::Prepare(N1, N2),
         Move::Prepare(N3, N2),
         Move::Deliver(N3, N2),
         Move::Prepare(N1, N2),
         Move::Prepare(N2, N1),
-    ] {
+    ];
+    for next_move in moves {
         for event in cluster.apply(next_move) {
             match (next_move, event) {
                 (Move::Prepare(_, to), Event::Proposed { node, vote, reports: [own_vote, reported_vote] }) => {
@@ -67,10 +68,8 @@ fn play_attempts() -> Vec<Attempt> {
         }
     }
 
-    assert!(
-        attempts.is_sorted_by_key(|attempt| attempt.proposal.ballot)
-            && cluster.chosen == [attempts[CHOSEN_ROW].proposal]
-    );
+    assert!(attempts.is_sorted_by_key(|attempt| attempt.proposal.ballot));
+    assert_eq!(cluster.chosen, [attempts[CHOSEN_ROW].proposal]);
     attempts
 }
 
@@ -79,7 +78,6 @@ pub(super) fn ladder_picture(stage: Stage, strings: &StringTable) -> Run {
     let attempts = play_attempts();
     // A final row stands for all higher ballots.
     let ellipsis_row = attempts.len();
-    let chosen_value = attempts[CHOSEN_ROW].proposal.value;
 
     // The number of rows whose proposal the argument has established so far. The others show a question mark.
     let revealed_rows = match stage {
@@ -91,14 +89,11 @@ pub(super) fn ladder_picture(stage: Stage, strings: &StringTable) -> Run {
 
     let markup = html! {
         (highlight(stage, &attempts))
-        // The column headers.
-        (label(BALLOT_COLUMN_X, 16, "note small", &localise!(strings, "label-ballot")))
-        @for node in NODES { (label(node_x(node), 16, "name", &node.to_string())) }
-        (label(PROPOSAL_COLUMN_X, 16, "note small", &localise!(strings, "label-proposes")))
+        (column_headers(strings))
 
         // Each ballot's votes or reports.
         @for (row, attempt) in attempts.iter().enumerate() {
-            (label(BALLOT_COLUMN_X, row_top(row) + 21, "strong", &attempt.proposal.ballot.localised(strings)))
+            (label(BALLOT_COLUMN_X, row_baseline(row), "strong", &attempt.proposal.ballot.localised(strings)))
             @if row <= CHOSEN_ROW {
                 (vote_cells(row, attempt, strings))
             } @else if row == CHOSEN_ROW + 1 || stage >= Stage::NextBallot {
@@ -106,10 +101,37 @@ pub(super) fn ladder_picture(stage: Stage, strings: &StringTable) -> Run {
                 @if row < revealed_rows { (votes_below_reports(row, attempt, strings)) }
             }
         }
-        (label(BALLOT_COLUMN_X, row_top(ellipsis_row) + 21, "strong", "…"))
+        (label(BALLOT_COLUMN_X, row_baseline(ellipsis_row), "strong", "…"))
 
-        // Each ballot's proposal.
-        @for row in 0..=ellipsis_row {
+        (proposal_cells(&attempts, revealed_rows, strings))
+        (annotations(stage, &attempts, strings))
+    };
+
+    let description_key = match stage {
+        Stage::Witness => "about-witness",
+        Stage::Report => "about-witness-reports",
+        Stage::HighestReport => "about-highest-report",
+        Stage::NextBallot => "about-next-ballot",
+        Stage::AllBallots => "about-all-ballots",
+    };
+    let height = row_top(ellipsis_row) + CELL_HEIGHT + 12;
+    Run::still(Drawing { svg: markup.into_string(), height }, localise!(strings, description_key))
+}
+
+fn column_headers(strings: &StringTable) -> Markup {
+    let baseline = 16;
+    html! {
+        (label(BALLOT_COLUMN_X, baseline, "note small", &localise!(strings, "label-ballot")))
+        @for node in NODES { (label(node_x(node), baseline, "name", &node.to_string())) }
+        (label(PROPOSAL_COLUMN_X, baseline, "note small", &localise!(strings, "label-proposes")))
+    }
+}
+
+/// Draws each ballot's proposal, including that of the final row for all higher ballots.
+fn proposal_cells(attempts: &[Attempt], revealed_rows: usize, strings: &StringTable) -> Markup {
+    let chosen_value = attempts[CHOSEN_ROW].proposal.value;
+    html! {
+        @for row in 0..=attempts.len() {
             @let area = centred_area(PROPOSAL_COLUMN_X, row_top(row), 58, CELL_HEIGHT);
             @let value = attempts.get(row).map_or(chosen_value, |attempt| attempt.proposal.value);
             @if row >= revealed_rows {
@@ -121,8 +143,15 @@ pub(super) fn ladder_picture(stage: Stage, strings: &StringTable) -> Run {
                 (text_box(area, colour_class(value.name()), &[value.localised(strings)]))
             }
         }
+    }
+}
 
-        // The arrows and remarks for this step.
+/// Draws the arrows and remarks for one step of the argument.
+fn annotations(stage: Stage, attempts: &[Attempt], strings: &StringTable) -> Markup {
+    let ellipsis_row = attempts.len();
+    let chosen_value = attempts[CHOSEN_ROW].proposal.value;
+
+    html! {
         @match stage {
             Stage::Witness => (remark(node_x(N2), "label-in-both", strings)),
             Stage::Report => {
@@ -137,28 +166,17 @@ pub(super) fn ladder_picture(stage: Stage, strings: &StringTable) -> Run {
                 @for row in CHOSEN_ROW..ellipsis_row {
                     (down_arrow(PROPOSAL_COLUMN_X, row_top(row) + CELL_HEIGHT, row + 1, chosen_value.name()))
                 }
-                (label(node_x(N2), row_top(ellipsis_row) + 21, "strong", &localise!(strings, "label-all-higher")))
+                (label(node_x(N2), row_baseline(ellipsis_row), "strong", &localise!(strings, "label-all-higher")))
             },
         }
-    };
-
-    let description_key = match stage {
-        Stage::Witness => "about-witness",
-        Stage::Report => "about-witness-reports",
-        Stage::HighestReport => "about-highest-report",
-        Stage::NextBallot => "about-next-ballot",
-        Stage::AllBallots => "about-all-ballots",
-    };
-    Run::still(
-        Drawing { svg: markup.into_string(), height: row_top(ellipsis_row) + CELL_HEIGHT + 12 },
-        localise!(strings, description_key),
-    )
+    }
 }
 
 /// Highlights the cells that this step of the argument is about.
 fn highlight(stage: Stage, attempts: &[Attempt]) -> Markup {
     let column_area = |x, first_row: usize, last_row: usize| {
-        centred_area(x, row_top(first_row) - 7, 76, row_top(last_row) - row_top(first_row) + CELL_HEIGHT + 14)
+        let height = row_top(last_row) - row_top(first_row) + CELL_HEIGHT + 2 * HIGHLIGHT_PADDING;
+        centred_area(x, row_top(first_row) - HIGHLIGHT_PADDING, 76, height)
     };
     let highlight_highest_report = |row: usize| {
         let report = attempts[row].reports.iter().max_by_key(|(_, vote)| vote.map(|vote| vote.ballot));
@@ -245,9 +263,15 @@ const fn node_x(node: NodeId) -> i32 {
     7 + 77 * node.0 as i32
 }
 
-/// Returns the y coordinate of a row. Rows are 62 pixels apart, plus extra space after each row with votes below it.
+/// Returns the y coordinate of a row. Each earlier row with votes below its reports adds extra space.
 const fn row_top(row: usize) -> i32 {
-    28 + 62 * row as i32 + VOTE_HEIGHT * row.saturating_sub(CHOSEN_ROW + 1) as i32
+    let rows_with_votes_below = row.saturating_sub(CHOSEN_ROW + 1) as i32;
+    FIRST_ROW_TOP + ROW_SPACING * row as i32 + VOTE_HEIGHT * rows_with_votes_below
+}
+
+/// Returns the baseline of a single line of text in a row.
+const fn row_baseline(row: usize) -> i32 {
+    row_top(row) + 21
 }
 
 /// Returns the y coordinate at which a row ends, including the votes below its reports.
@@ -261,6 +285,9 @@ const CHOSEN_ROW: usize = 1;
 const BALLOT_COLUMN_X: i32 = 22;
 /// The centre of the last column, which lists the proposed values.
 const PROPOSAL_COLUMN_X: i32 = 319;
+const FIRST_ROW_TOP: i32 = 28;
+const ROW_SPACING: i32 = 62;
 const CELL_HEIGHT: i32 = 34;
+const HIGHLIGHT_PADDING: i32 = 7;
 /// The height of a vote that is drawn below a report.
 const VOTE_HEIGHT: i32 = 18;

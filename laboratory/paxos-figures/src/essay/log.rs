@@ -97,7 +97,8 @@ impl LogGame {
 
         apply(command);
         let mut view = apply("stabilize");
-        for _ in 0..view.messages.len() {
+        let undelivered_count = view.messages.len();
+        for _ in 0..undelivered_count {
             view = apply(&format!("drop {}", view.messages[0].name));
         }
 
@@ -157,16 +158,21 @@ impl LogGame {
         self.clients[side] = ClientState::Waiting;
         self.run_command(&format!("request n{} propose {value}", leader + 1));
 
-        let slots = &self.view.table.as_ref().expect("a cluster has a table").columns;
-        let cells = slots.iter().flat_map(|slot| &slot.cells);
-        let has_voted = |cell: &&paxos_board::Cell| {
-            cell.learned.as_deref() == Some(value) || cell.vote.as_ref().is_some_and(|vote| vote.value == value)
-        };
-        let votes = cells.filter(has_voted).count();
+        let votes = self.count_votes(value);
 
         self.send_heartbeats();
         let node = node_id(leader);
-        localise!(strings, if self.is_confirmed(value) { "log-confirmed" } else { "log-waits" }, node, value, votes)
+        let key = if self.is_confirmed(value) { "log-confirmed" } else { "log-waits" };
+        localise!(strings, key, node, value, votes)
+    }
+
+    /// Counts the table cells in which a node has voted for `value` or learned it.
+    fn count_votes(&self, value: &str) -> usize {
+        let slots = &self.view.table.as_ref().expect("a cluster has a table").columns;
+        let has_voted = |cell: &paxos_board::Cell| {
+            cell.learned.as_deref() == Some(value) || cell.vote.as_ref().is_some_and(|vote| vote.value == value)
+        };
+        slots.iter().flat_map(|slot| &slot.cells).filter(|cell| has_voted(cell)).count()
     }
 
     /// Lets the right side try to elect a leader, and returns the narration.
@@ -180,7 +186,7 @@ impl LogGame {
             return localise!(strings, "log-no-election");
         };
 
-        self.had_two_leaders = self.is_leader(0);
+        self.had_two_leaders = self.is_leader(INITIAL_LEADER);
         if self.clients[RIGHT] == ClientState::NoLeader {
             self.clients[RIGHT] = ClientState::Idle;
         }
@@ -194,13 +200,14 @@ impl LogGame {
         self.left_size = None;
         self.clients =
             self.clients.map(|client| if client == ClientState::NoLeader { ClientState::Idle } else { client });
-        let was_waiting = self.clients[LEFT] == ClientState::Waiting;
+        let was_left_client_waiting = self.clients[LEFT] == ClientState::Waiting;
 
         self.run_command("heal");
         // The first heartbeats reveal which entries a node is missing, and the later ones tell it that they are chosen.
         for _ in 0..3 {
             self.send_heartbeats();
         }
+
         let log = self.learned_values(0);
         assert!(
             (0..NODE_COUNT).all(|node| self.learned_values(node) == log),
@@ -209,11 +216,12 @@ impl LogGame {
         );
 
         let mut sentences = Vec::new();
-        if !self.is_leader(0) {
+        if !self.is_leader(INITIAL_LEADER) {
             sentences.push(localise!(strings, "log-steps-down"));
         }
-        if was_waiting {
-            sentences.push(localise!(strings, if self.is_leader(0) { "log-x-wins" } else { "log-x-loses" }));
+        if was_left_client_waiting {
+            let key = if self.is_leader(INITIAL_LEADER) { "log-x-wins" } else { "log-x-loses" };
+            sentences.push(localise!(strings, key));
         }
         let log = log.join(", ");
         sentences.push(localise!(strings, "log-is-equal", log));
@@ -243,6 +251,7 @@ impl Game for LogGame {
         if self.history.is_empty() {
             return vec![Move::Split(2), Move::Split(3)];
         }
+        // The network has healed, so the game is over.
         if self.left_size.is_none() {
             return Vec::new();
         }
@@ -268,10 +277,10 @@ impl Game for LogGame {
                 self.send_heartbeats();
                 ("label-write-first", String::new())
             }
-            Move::Split(left_size) => (
-                if left_size == 2 { "log-split-left" } else { "log-split-right" },
-                self.split_network(left_size, strings),
-            ),
+            Move::Split(left_size) => {
+                let key = if left_size == 2 { "log-split-left" } else { "log-split-right" };
+                (key, self.split_network(left_size, strings))
+            }
             Move::Write(side) => (["log-write-left", "log-write-right"][side], self.write(side, strings)),
             Move::TimeOut => ("log-wait", self.hold_election(strings)),
             Move::Heal => ("log-heal", self.heal(strings)),
@@ -339,7 +348,9 @@ impl Game for LogGame {
 }
 
 const NODE_COUNT: usize = 5;
-const LEFT: usize = 0;
-const RIGHT: usize = 1;
+/// The index of n1, which is always on the left side.
+const INITIAL_LEADER: usize = 0;
+pub(super) const LEFT: usize = 0;
+pub(super) const RIGHT: usize = 1;
 /// The value that each side's client writes.
 const CLIENT_VALUES: [&str; 2] = ["x", "y"];

@@ -3,7 +3,7 @@
 //! The picture's columns are identified by node IDs. Here, the clients occupy the columns `N1` and `N3`, and the only
 //! node, which is labelled n1, occupies the middle column `N2`.
 
-use maud::html;
+use maud::{Markup, html};
 use paxos_process::NodeId;
 
 use super::{
@@ -11,14 +11,14 @@ use super::{
     decision::servers,
     picture::{
         BAND_HEIGHT, CARD_NAME_HEIGHT, CARD_ROW_HEIGHT, CARD_TOP, CardRow, Drawing, REPLY_Y, REQUEST_Y, arrow, card,
-        centred_area, column_x, gap_x, label, rectangle, text_box, timelines,
+        centred_area, column_x, fault_area, gap_x, label, rectangle, text_box, timelines,
     },
     strings::{Localise as _, StringTable, localise},
     tree::{Game, Step, Verdict},
 };
 use crate::canvas::{WARNING_SIGN, WIDTH, colour_class};
 
-/// The reader wins this game by crashing the node and then sending it a request.
+/// A single node that serves two clients. The reader wins by crashing the node and then sending it a request.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct OneNodeGame {
     /// The first value that a client suggested, which the node returns from then on.
@@ -27,6 +27,25 @@ pub(super) struct OneNodeGame {
     /// The columns of the clients that have received a response.
     served_clients: Vec<NodeId>,
     has_failed_request: bool,
+}
+
+impl OneNodeGame {
+    /// Handles a request from the client in `column`, and returns the narration and the drawing of the response.
+    fn respond(&mut self, column: NodeId, strings: &StringTable) -> (String, Markup) {
+        if self.is_down {
+            self.has_failed_request = true;
+            let note = label(gap_x(column, N2), REPLY_Y, "bad", &localise!(strings, "label-no-answer"));
+            return (localise!(strings, "no-answer"), note);
+        }
+
+        let value = *self.value.get_or_insert(Colour::requested_by(column));
+        self.served_clients.push(column);
+
+        let node = N1;
+        let class = format!("back {}", colour_class(value.name()));
+        let response = arrow(N2, column, REPLY_Y, &class, &value.localised(strings));
+        (localise!(strings, "answers", node, value), response)
+    }
 }
 
 impl Game for OneNodeGame {
@@ -43,34 +62,26 @@ impl Game for OneNodeGame {
             return Vec::new();
         }
 
-        let is_possible =
-            |column: &NodeId| if self.is_down { *column != N2 } else { !self.served_clients.contains(column) };
-        [N1, N3, N2].into_iter().filter(is_possible).collect()
+        // Each client is served at most once. After the crash, either client may send another request.
+        let is_available = |column: &NodeId| {
+            if self.is_down { *column != N2 } else { !self.served_clients.contains(column) }
+        };
+        [N1, N3, N2].into_iter().filter(is_available).collect()
     }
 
     fn make_move(&mut self, column: NodeId, strings: &StringTable) -> Step {
         let node = N1;
-        let value = Colour::wanted_by(column);
+        let value = Colour::requested_by(column);
 
         let (button_label, narration, markup) = if column == N2 {
             self.is_down = true;
-            let crash = text_box(centred_area(column_x(N2), 12, 76, 32), "bad", &[localise!(strings, "label-crashes")]);
+            let crash = text_box(fault_area(N2), "bad", &[localise!(strings, "label-crashes")]);
             (localise!(strings, "move-crash", node), localise!(strings, "only-node-is-down", node), crash)
         } else {
             let button_label = localise!(strings, "move-suggest", value);
             let request_text = localise!(strings, "label-suggestion", value);
             let request = arrow(column, N2, REQUEST_Y, colour_class(value.name()), &request_text);
-            let (narration, response) = if self.is_down {
-                self.has_failed_request = true;
-                let note = label(gap_x(column, N2), REPLY_Y, "bad", &localise!(strings, "label-no-answer"));
-                (localise!(strings, "no-answer"), note)
-            } else {
-                let value = *self.value.get_or_insert(value);
-                self.served_clients.push(column);
-                let class = format!("back {}", colour_class(value.name()));
-                let response = arrow(N2, column, REPLY_Y, &class, &value.localised(strings));
-                (localise!(strings, "answers", node, value), response)
-            };
+            let (narration, response) = self.respond(column, strings);
             (button_label, narration, html! { (request) (response) })
         };
 
@@ -88,13 +99,14 @@ impl Game for OneNodeGame {
             text: localise!(strings, "label-gives", value),
         };
         let rows = (!self.is_down).then(|| self.value.map(value_row).into_iter().collect());
+        let are_primary = [N1, N3].map(|column| self.value == Some(Colour::requested_by(column)));
         let servers_top = CARD_TOP + CARD_NAME_HEIGHT + CARD_ROW_HEIGHT + 12;
 
         let markup = html! {
             (timelines(CARD_TOP))
             (clients(CARD_TOP, strings))
             (card(N2, "n1", CARD_NAME_HEIGHT + CARD_ROW_HEIGHT + 2, rows, strings))
-            (servers([N1, N3].map(|column| self.value == Some(Colour::wanted_by(column))), servers_top, strings))
+            (servers(are_primary, servers_top, strings))
             @if self.has_failed_request { (warning("label-no-service", servers_top + 15, strings)) }
         };
         Drawing { svg: markup.into_string(), height: servers_top + 58 }
@@ -113,9 +125,9 @@ impl Game for OneNodeGame {
 /// Draws the title picture: two machines disagree, the message between them is lost, and a third machine has crashed.
 pub(super) fn title_picture(strings: &StringTable) -> Drawing {
     // A machine is drawn as a rack of three units.
-    let machine = |x: i32, y: i32, class: &str| {
+    let machine = |x: i32, top: i32, class: &str| {
         html! {
-            @for y in [y, y + 20, y + 40] {
+            @for y in [top, top + 20, top + 40] {
                 (rectangle(centred_area(x, y, 72, 17), class))
                 path class="link" d={ "M" (x - 27) " " (y + 8) "h4m4 0h4m18 0h24" } {}
             }
@@ -126,7 +138,7 @@ pub(super) fn title_picture(strings: &StringTable) -> Drawing {
     let markup = html! {
         @for column in [N1, N3] {
             @let centre = column_x(column);
-            @let value = Colour::wanted_by(column);
+            @let value = Colour::requested_by(column);
             // A speech bubble with the machine's value.
             path class={ "box " (colour_class(value.name())) } d={
                 "M" (centre - 40) " 10h80q8 0 8 8v24q0 8 -8 8h-32l-8 10l-8 -10h-32q-8 0 -8 -8v-24q0 -8 8 -8z"
@@ -156,7 +168,7 @@ pub(super) fn problem_picture(both_are_primary: bool, strings: &StringTable) -> 
         (clients(0, strings))
         @if both_are_primary {
             @for column in [N1, N3] {
-                g class={ "arrow " (colour_class(Colour::wanted_by(column).name())) } {
+                g class={ "arrow " (colour_class(Colour::requested_by(column).name())) } {
                     path d={ "M" (column_x(column)) " 42v34l-4 -6m4 6l4 -6" } {}
                 }
             }
@@ -170,10 +182,10 @@ pub(super) fn problem_picture(both_are_primary: bool, strings: &StringTable) -> 
 }
 
 /// Draws the two clients, each with the value that it wants.
-fn clients(y: i32, strings: &StringTable) -> maud::Markup {
+fn clients(y: i32, strings: &StringTable) -> Markup {
     html! {
         @for column in [N1, N3] {
-            @let value = Colour::wanted_by(column);
+            @let value = Colour::requested_by(column);
             g data-target=(column) {
                 (label(column_x(column), y + 17, "name", &localise!(strings, "label-a-client")))
                 (label(column_x(column), y + 34, "note", &localise!(strings, "label-wants", value)))
@@ -183,6 +195,6 @@ fn clients(y: i32, strings: &StringTable) -> maud::Markup {
 }
 
 /// Draws the string for `key` as a centred warning.
-fn warning(key: &str, y: i32, strings: &StringTable) -> maud::Markup {
+fn warning(key: &str, y: i32, strings: &StringTable) -> Markup {
     label(WIDTH / 2, y, "bad strong", &format!("{WARNING_SIGN} {}", localise!(strings, key)))
 }

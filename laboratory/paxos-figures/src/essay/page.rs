@@ -18,7 +18,10 @@ use super::{
 };
 use crate::canvas::WIDTH;
 
-/// A callback that returns the runs for a picture.
+const PARTS_PER_LINE: usize = 16;
+const FRAGMENTS_PER_GROUP: usize = 4;
+
+/// A callback that plays the moves behind a picture and returns the resulting runs.
 type PlayFigure<'a> = dyn FnMut(&Figure) -> Result<Vec<Run>, String> + 'a;
 
 /// An HTML page under construction.
@@ -47,8 +50,11 @@ impl<'a> Page<'a> {
     }
 
     pub(super) fn add_scene(&mut self, scene: &Scene, play_figure: &mut PlayFigure<'_>) -> Result<(), String> {
-        let screens: Vec<_> =
-            scene.screens.iter().map(|screen| self.encode_screen(screen, play_figure)).collect::<Result<_, _>>()?;
+        let mut screens = Vec::new();
+        for screen in &scene.screens {
+            screens.push(self.encode_screen(screen, play_figure)?);
+        }
+
         let id = SCENE_IDS.get(self.scenes.len()).ok_or("the chapter has too many scenes")?;
         let title = if scene.title.is_empty() { localise!(self.strings, "opening") } else { scene.title.clone() };
         self.scenes.push(json!({ "id": id, "title": title, "screens": screens }));
@@ -63,7 +69,7 @@ impl<'a> Page<'a> {
 
         // Putting each scene and every few parts on their own line lets git store changes to the file compactly.
         let scenes = self.scenes.iter().map(Value::to_string).collect::<Vec<_>>().join(",\n");
-        let parts = self.parts.chunks(16).map(|parts| parts.join(",")).collect::<Vec<_>>().join(",\n");
+        let parts = self.parts.chunks(PARTS_PER_LINE).map(|line| line.join(",")).collect::<Vec<_>>().join(",\n");
         let data = format!(r#"{{"width":{WIDTH},"labels":{},"scenes":[{scenes}],"parts":[{parts}]}}"#, json!(labels));
 
         // The page uses the same colours as `paxos play`.
@@ -86,7 +92,10 @@ impl<'a> Page<'a> {
 
     /// Encodes a screen as the `Screen` type that `page.js` declares.
     fn encode_screen(&mut self, screen: &Screen, play_figure: &mut PlayFigure<'_>) -> Result<Value, String> {
-        let figure_runs = screen.figure.as_ref().map_or(Ok(Vec::new()), &mut *play_figure)?;
+        let figure_runs = match &screen.figure {
+            Some(figure) => play_figure(figure)?,
+            None => Vec::new(),
+        };
         let caption = screen.figure.as_ref().map_or("", |figure| &figure.caption);
         let text = colour_value_names(&screen.text, self.strings);
 
@@ -149,9 +158,9 @@ impl<'a> Page<'a> {
         let mut indices: Vec<usize> =
             fragments.map(|fragment| self.intern(&json!(fragment.replace('"', "'")))).collect();
 
-        // Adjacent fragments, such as the rows of a card, often recur together, so groups of four are shared as well.
-        while indices.len() > 4 {
-            indices = indices.chunks(4).map(|chunk| self.intern(&json!(chunk))).collect();
+        // Adjacent fragments, such as the rows of a card, often recur together, so groups are shared as well.
+        while indices.len() > FRAGMENTS_PER_GROUP {
+            indices = indices.chunks(FRAGMENTS_PER_GROUP).map(|group| self.intern(&json!(group))).collect();
         }
         if let [index] = indices[..] { index } else { self.intern(&json!(indices)) }
     }

@@ -13,6 +13,16 @@ use super::{
 /// A majority of the three nodes.
 type Pair = [NodeId; 2];
 
+/// The bracket that joins the two nodes of a pair in the picture.
+struct Bracket {
+    label_key: &'static str,
+    class: &'static str,
+    /// The y coordinate of its ends.
+    y: i32,
+    /// How far it extends downwards from there.
+    dy: i32,
+}
+
 #[derive(Clone, Default)]
 pub(super) struct PairsGame {
     /// The pairs that the reader has picked so far, at most two.
@@ -59,16 +69,18 @@ impl Game for PairsGame {
 
     /// Draws the three nodes, with a bracket above them for the first pair and one below them for the second.
     fn draw_state(&self, strings: &StringTable) -> Drawing {
-        // For each bracket: its label, its colour, the y coordinate of its ends, and how far it extends from there.
-        let brackets = [("label-first-pair", "first", 50, -24), ("label-second-pair", "second", 100, 24)];
+        let brackets = [
+            Bracket { label_key: "label-first-pair", class: "first", y: 50, dy: -24 },
+            Bracket { label_key: "label-second-pair", class: "second", y: 100, dy: 24 },
+        ];
 
         let markup = html! {
-            @for ([left, right], (key, class, y, dy)) in self.pairs.iter().zip(brackets) {
+            @for ([left, right], Bracket { label_key, class, y, dy }) in self.pairs.iter().zip(brackets) {
                 @let left_x = column_x(*left);
                 @let right_x = column_x(*right);
                 g class={ "arrow " (class) } {
                     path class="brace" d={ "M" (left_x) " " (y) "v" (dy) "H" (right_x) "V" (y) } {}
-                    (label((left_x + right_x) / 2, y + dy * 3 / 2 + 4, "strong", &localise!(strings, key)))
+                    (label((left_x + right_x) / 2, y + dy * 3 / 2 + 4, "strong", &localise!(strings, label_key)))
                 }
             }
             @for node in NODES {

@@ -3,7 +3,8 @@
 //!
 //! A picture is a sequence diagram with a column for each node. From top to bottom, it has a *band* (a horizontal
 //! slice) for each move, followed by the current state, in which each node is a *card*. All sizes are in pixels, and a
-//! `class` is a list of CSS classes from [`STYLE`].
+//! `class` is a list of CSS classes from [`STYLE`]. On the page, the classes `soon` and `late` make a shape fade in
+//! with a move's request and reply respectively.
 
 use maud::{Markup, html};
 use paxos_process::NodeId;
@@ -36,6 +37,11 @@ pub(super) const fn centred_area(centre_x: i32, y: i32, width: i32, height: i32)
     Area { x: centre_x - width / 2, y, width, height }
 }
 
+/// Returns the area within a band for the box that announces a crash, restart or timeout.
+pub(super) const fn fault_area(column: NodeId) -> Area {
+    centred_area(column_x(column), 12, 76, 32)
+}
+
 /// Draws a line of text centred on `x`, with its baseline at `y`.
 pub(super) fn label(x: i32, y: i32, class: &str, text: &str) -> Markup {
     html! { text class=(format!("middle {class}").trim()) x=(x) y=(y) { (text) } }
@@ -48,7 +54,10 @@ pub(super) fn rectangle(Area { x, y, width, height }: Area, class: &str) -> Mark
 /// Draws a box with centred lines of text. For a vote, `class` is just the colour. Other boxes add a class such as
 /// `chosen`, `learned` or `empty`.
 pub(super) fn text_box(area: Area, class: &str, lines: &[String]) -> Markup {
-    let first_baseline = area.y + (area.height - lines.len() as i32 * (LINE_HEIGHT - 1)) / 2 + 10;
+    let line_spacing = LINE_HEIGHT - 1;
+    let text_top = area.y + (area.height - lines.len() as i32 * line_spacing) / 2;
+    let baselines = (text_top + 10..).step_by(line_spacing as usize);
+
     let text_class = match class {
         "empty" => "note",
         _ if class.contains("learned") => "inverse",
@@ -59,17 +68,16 @@ pub(super) fn text_box(area: Area, class: &str, lines: &[String]) -> Markup {
         g {
             (rectangle(area, "under"))
             (rectangle(area, &format!("box {class}")))
-            @for (line, y) in lines.iter().zip((first_baseline..).step_by(LINE_HEIGHT as usize - 1)) {
+            @for (line, y) in lines.iter().zip(baselines) {
                 (label(area.x + area.width / 2, y, text_class, line))
             }
         }
     }
 }
 
-/// Returns the x coordinate of a column's timeline. The three columns are 120 pixels wide, and are identified by the
-/// IDs of the cluster's nodes.
+/// Returns the x coordinate of a column's timeline. The three columns are identified by the IDs of the cluster's nodes.
 pub(super) const fn column_x(column: NodeId) -> i32 {
-    120 * column.0 as i32 - 60
+    COLUMN_WIDTH * column.0 as i32 - COLUMN_WIDTH / 2
 }
 
 /// Returns the direction from an outer column towards the middle: 1 for right and -1 for left.
@@ -79,7 +87,7 @@ pub(super) fn inward_direction(column: NodeId) -> i32 {
 
 /// Returns the x coordinate halfway between `from` and the next column in the direction of `to`.
 pub(super) const fn gap_x(from: NodeId, to: NodeId) -> i32 {
-    column_x(from) + 60 * (column_x(to) - column_x(from)).signum()
+    column_x(from) + COLUMN_WIDTH / 2 * (column_x(to) - column_x(from)).signum()
 }
 
 /// Draws the three columns' timelines, from the top down to `height`.
@@ -128,7 +136,7 @@ pub(super) fn card(
     html! {
         g data-target=(column) {
             g {
-                (rectangle(centred_area(centre, CARD_TOP, 114, height), frame_class))
+                (rectangle(centred_area(centre, CARD_TOP, CARD_WIDTH, height), frame_class))
                 (label(centre, CARD_TOP + 17, "name", name))
             }
             @if let Some(rows) = rows {
@@ -137,7 +145,8 @@ pub(super) fn card(
                         @if row.class == "wish" {
                             (label(centre, y + 14, "note", &row.text))
                         } @else {
-                            (text_box(centred_area(centre, y, 106, CARD_ROW_HEIGHT - 4), &row.class, &[row.text]))
+                            @let area = centred_area(centre, y, CARD_WIDTH - 8, CARD_ROW_HEIGHT - 4);
+                            (text_box(area, &row.class, &[row.text]))
                         }
                     }
                 }
@@ -160,3 +169,5 @@ pub(super) const IN_FLIGHT_OFFSET: i32 = 8;
 pub(super) const CARD_TOP: i32 = 22;
 pub(super) const CARD_NAME_HEIGHT: i32 = 24;
 pub(super) const CARD_ROW_HEIGHT: i32 = 24;
+const CARD_WIDTH: i32 = 114;
+const COLUMN_WIDTH: i32 = 120;

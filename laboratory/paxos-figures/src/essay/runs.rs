@@ -18,11 +18,35 @@ use super::{
     tree::Run,
 };
 
+/// A single-decree game that the reader plays.
+pub(super) struct Task {
+    pub(super) game: DecisionGame,
+    /// The moves that are made before the reader takes over.
+    pub(super) setup_moves: &'static [Move],
+    /// The moves with which the static picture continues.
+    example_moves: &'static [Move],
+}
+
+/// A single-decree game that the reader only watches.
+pub(super) struct Script {
+    pub(super) game: DecisionGame,
+    pub(super) moves: &'static [Move],
+    /// The move to highlight, counting from 1, or [`NO_HIGHLIGHT`].
+    decisive_move: usize,
+}
+
 /// Returns the runs for the picture called `name`, or `None` if there is no such picture. Only the playground has
 /// several runs: one with all the rules, and then one for each rule that can be turned off.
 pub(super) fn runs_for_picture(name: &str, strings: &StringTable) -> Option<Vec<Run>> {
-    if let Some((moves, decisive_move, setup_len)) = takeover::find_script(name) {
+    if let Some(takeover::Script { moves, decisive_move, setup_len }) = takeover::find_script(name) {
         return Some(vec![Run { setup_len, ..Run::script(&TakeoverGame::new(), moves, decisive_move, strings) }]);
+    }
+    if let Some(Task { game, setup_moves, example_moves }) = find_task(name) {
+        return Some(vec![Run::task(&game, setup_moves, example_moves, strings)]);
+    }
+    if let Some(Script { game, moves, decisive_move }) = find_script(name) {
+        let setup_len = script_setup_len(name);
+        return Some(vec![Run { setup_len, ..Run::script(&game, moves, decisive_move, strings) }]);
     }
 
     let run = match name {
@@ -42,33 +66,26 @@ pub(super) fn runs_for_picture(name: &str, strings: &StringTable) -> Option<Vec<
         }
         "9" => Run::task(&LogGame::new(strings), &[], &[], strings),
         "minority" => {
-            let moves = [log::Move::Split(2), log::Move::TimeOut, log::Move::Write(0), log::Move::Write(1)];
+            let moves =
+                [log::Move::Split(2), log::Move::TimeOut, log::Move::Write(log::LEFT), log::Move::Write(log::RIGHT)];
             Run::script(&LogGame::new(strings), &moves, 3, strings)
         }
         "playground" => {
             let disabled_rules = [None].into_iter().chain(RULES.map(Some));
             return Some(disabled_rules.map(|rule| Run::task(&playground(rule), &[], &[], strings)).collect());
         }
-        _ => match (find_task(name), find_script(name)) {
-            (Some((game, setup_moves, example_moves)), _) => Run::task(&game, setup_moves, example_moves, strings),
-            (_, Some((game, moves, decisive_move))) => {
-                Run { setup_len: script_setup_len(name), ..Run::script(&game, moves, decisive_move, strings) }
-            }
-            (None, None) => return None,
-        },
+        _ => return None,
     };
     Some(vec![run])
 }
 
-/// Returns the single-decree task called `name`: its game, the setup moves that are made before the reader takes over,
-/// and the example moves with which its static picture continues.
-pub(super) fn find_task(name: &str) -> Option<(DecisionGame, &'static [Move], &'static [Move])> {
+pub(super) fn find_task(name: &str) -> Option<Task> {
     use {Goal::*, Links::*, Rule::*};
     // The number in each task is the limit on the proposers' attempts.
     let game_up_to =
         |rule, links, goal, attempts, faults| DecisionGame::new(Design::up_to(rule), links, goal, attempts, faults);
 
-    Some(match name {
+    let (game, setup_moves, example_moves): (_, &[Move], &[Move]) = match name {
         "2" => (DecisionGame::new(Design::COPIES, Working, BreakDesign, 2, &[]), &[], &[]),
         "rule-1" => {
             (game_up_to(Majority, Working, TestRepair, 2, &[]), &[], &[Propose(N1), Propose(N3), DELIVER_1, DELIVER_3])
@@ -102,36 +119,37 @@ pub(super) fn find_task(name: &str) -> Option<(DecisionGame, &'static [Move], &'
         ),
         "duel" => (game_up_to(Disk, Textbook, Livelock, 5, &[]), &[], &[PREPARE_1, PREPARE_3, DELIVER_1]),
         _ => return None,
-    })
+    };
+
+    Some(Task { game, setup_moves, example_moves })
 }
 
 /// Returns the playground's game, which is Paxos with at most one rule turned off.
 pub(super) fn playground(disabled_rule: Option<Rule>) -> DecisionGame {
-    match disabled_rule {
-        Some(rule) => {
-            DecisionGame::new(Design::PAXOS.without_rule(rule), Links::Unrestricted, Goal::BreakDesign, 3, ANY_FAULT)
-        }
-        None => DecisionGame::new(Design::PAXOS, Links::Unrestricted, Goal::TestRepair, 3, ANY_FAULT),
-    }
+    let (design, goal) = match disabled_rule {
+        Some(rule) => (Design::PAXOS.without_rule(rule), Goal::BreakDesign),
+        None => (Design::PAXOS, Goal::TestRepair),
+    };
+    let max_attempts = 3;
+    DecisionGame::new(design, Links::Unrestricted, goal, max_attempts, ANY_FAULT)
 }
 
-/// Returns the single-decree script called `name`: its game, its moves, and the number of the move to highlight,
-/// counting from 1. The number is 0 if no move is highlighted.
-pub(super) fn find_script(name: &str) -> Option<(DecisionGame, &'static [Move], usize)> {
+pub(super) fn find_script(name: &str) -> Option<Script> {
     use {Flaw::*, Links::*, Rule::*};
+
     let (design, links, moves, decisive_move): (_, _, &[Move], _) = match name {
-        "proposal" => (Design::up_to(Majority), Working, &[Propose(N1)], 0),
-        "chosen" => (Design::up_to(Majority), Working, &[Propose(N1), DELIVER_1], 0),
+        "proposal" => (Design::up_to(Majority), Working, &[Propose(N1)], NO_HIGHLIGHT),
+        "chosen" => (Design::up_to(Majority), Working, &[Propose(N1), DELIVER_1], NO_HIGHLIGHT),
         "report" => (Design::up_to(AskFirst), Broken, &[PREPARE_1, DELIVER_1, PREPARE_3], 3),
-        "attempt" => (Design::up_to(AskFirst), Broken, &[PREPARE_1], 0),
-        "ballots" => (Design::up_to(OwnBallot), Broken, &[PREPARE_1, PREPARE_3], 0),
+        "attempt" => (Design::up_to(AskFirst), Broken, &[PREPARE_1], NO_HIGHLIGHT),
+        "ballots" => (Design::up_to(OwnBallot), Broken, &[PREPARE_1, PREPARE_3], NO_HIGHLIGHT),
         "promise" => (Design::up_to(OwnBallot), Broken, &[PREPARE_3, PREPARE_1], 2),
         "forgotten-promise" => {
             (Design::up_to(HighestBallot), Broken, &[PREPARE_1, PREPARE_3, Restart(N2), DELIVER_1], 4)
         }
         "survives" => (Design::PAXOS, Textbook, &[PREPARE_1, DELIVER_1, Crash(N1), PREPARE_3, DELIVER_3], 4),
-        "leader" | "phases" => (Design::PAXOS, Textbook, &[PREPARE_1, DELIVER_1], 0),
-        "ending" => (Design::PAXOS, Textbook, &[Crash(N1), PREPARE_3, DELIVER_3], 0),
+        "leader" | "phases" => (Design::PAXOS, Textbook, &[PREPARE_1, DELIVER_1], NO_HIGHLIGHT),
+        "ending" => (Design::PAXOS, Textbook, &[Crash(N1), PREPARE_3, DELIVER_3], NO_HIGHLIGHT),
         "wait-for-all" => {
             (Design::COPIES.with_flaw(WaitForAll), Working, &[Crash(N2), Propose(N1), Deliver(N1, N3)], 3)
         }
@@ -177,7 +195,8 @@ pub(super) fn find_script(name: &str) -> Option<(DecisionGame, &'static [Move], 
     };
 
     let goal = if name == "retry" { Goal::Livelock } else { Goal::BreakDesign };
-    Some((DecisionGame::new(design, links, goal, 0, &[]), moves, decisive_move))
+    let game = DecisionGame::new(design, links, goal, 0, &[]);
+    Some(Script { game, moves, decisive_move })
 }
 
 /// Returns how many of a script's moves are already made when it starts. The script for a flawed repair skips the moves
@@ -189,6 +208,8 @@ fn script_setup_len(name: &str) -> usize {
         _ => 0,
     }
 }
+
+const NO_HIGHLIGHT: usize = 0;
 
 // The most common moves, in which n1 or n3 runs phase 1 with n2, or delivers its proposal to n2.
 const PREPARE_1: Move = Prepare(N1, N2);

@@ -11,7 +11,7 @@ pub(super) fn render_svg(caption: &str, run: &Run) -> String {
     let final_state = run.final_state();
     let drawings = steps.iter().map(|(step, _)| &step.band).chain([&final_state.drawing]);
 
-    // Stack the drawings, and highlight the decisive move.
+    // Stack the slices for the moves above the final state, and highlight the decisive move.
     let mut groups = Vec::new();
     let mut height = PADDING;
     for (move_number, drawing) in (1..).zip(drawings) {

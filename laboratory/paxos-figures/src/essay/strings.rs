@@ -9,6 +9,8 @@ use std::{
 use paxos_messages::Ballot;
 use paxos_process::NodeId;
 
+use super::cluster::NO_OWNER;
+
 /// The translated strings of one edition, parsed from lines such as `move-ask = {from} asks {to}`.
 pub(super) struct StringTable {
     /// The template for each key.
@@ -21,7 +23,8 @@ impl StringTable {
     /// Parses the text of a string table. Lines that start with `#` are comments.
     pub(super) fn new(source: &'static str) -> Self {
         let lines = source.lines().filter(|line| !line.starts_with('#'));
-        Self { templates: lines.filter_map(|line| line.split_once(" = ")).collect(), used_keys: RefCell::default() }
+        let templates = lines.filter_map(|line| line.split_once(" = ")).collect();
+        Self { templates, used_keys: RefCell::default() }
     }
 
     /// Returns the template for `key`, with each named placeholder replaced by its value. Usually called through
@@ -79,8 +82,8 @@ macro_rules! localise_with_display {
 localise_with_display!(NodeId, usize, &str, String);
 
 impl Localise for Ballot {
-    /// Node 0 marks a ballot that doesn't include its proposer's ID, which is written as just its round.
+    /// Writes a ballot that doesn't identify its proposer as just its round.
     fn localised(&self, _: &StringTable) -> String {
-        if self.node == NodeId(0) { format!("b{}", self.round) } else { self.to_string() }
+        if self.node == NO_OWNER { format!("b{}", self.round) } else { self.to_string() }
     }
 }

@@ -1,8 +1,9 @@
 //! The last part of the essay's scene 9, in which the leader of a three-node log crashes after a partial write and n3
 //! takes over.
 //!
-//! The real log can't be told to ignore a reported vote, so the incorrect repairs need this small model. A test checks
-//! that the correct repair gives the same result as the real log.
+//! The reader chooses a *repair*, which decides what the new leader proposes. The real log can't be made to ignore a
+//! reported vote, so the incorrect repairs need this small model. A test checks that the correct repair gives the same
+//! result as the real log.
 
 use maud::{Markup, html};
 use paxos_messages::Ballot;
@@ -12,7 +13,7 @@ use super::{
     cluster::{N1, N2, N3, NODES},
     picture::{
         BAND_HEIGHT, CARD_NAME_HEIGHT, CARD_ROW_HEIGHT, CARD_TOP, CardRow, Drawing, REPLY_Y, REQUEST_Y, arrow, card,
-        centred_area, column_x, gap_x, inward_direction, label, text_box, timelines,
+        centred_area, column_x, fault_area, gap_x, inward_direction, label, text_box, timelines,
     },
     strings::{StringTable, localise},
     tree::{Game, Step, Verdict},
@@ -63,22 +64,28 @@ pub(super) enum Move {
     Elect,
 }
 
-/// Returns the script called `name`: its moves, the number of the move to highlight (counting from 1), and how many
-/// moves are already made when it starts.
-pub(super) fn find_script(name: &str) -> Option<(&'static [Move], usize, usize)> {
+/// A sequence of moves that the reader watches.
+pub(super) struct Script {
+    pub(super) moves: &'static [Move],
+    /// The move to highlight, counting from 1.
+    pub(super) decisive_move: usize,
+    /// The number of moves that are already made when the script starts.
+    pub(super) setup_len: usize,
+}
+
+pub(super) fn find_script(name: &str) -> Option<Script> {
     use Move::{Crash, Elect, ProposeReported, Write};
-    Some(match name {
-        "partial-write" => (&[Write(PARTIAL_SLOT, "x"), Crash], 1, 0),
-        "takeover" => (&[Write(PARTIAL_SLOT, "x"), Crash, Elect], 3, 0),
-        "own-write" => (&[Write(PARTIAL_SLOT, "x"), Crash, Elect, Write(PARTIAL_SLOT, "y")], 4, 3),
-        "no-op" => (&[Write(PARTIAL_SLOT, "x"), Crash, Elect, Write(PARTIAL_SLOT, "no-op")], 4, 3),
-        "taken-over" => (
-            &[Write(PARTIAL_SLOT, "x"), Crash, Elect, ProposeReported(PARTIAL_SLOT), Write(PARTIAL_SLOT + 1, "y")],
-            4,
-            0,
-        ),
+    const WRITE_X: Move = Write(PARTIAL_SLOT, "x");
+
+    let (moves, decisive_move, setup_len): (&[Move], _, _) = match name {
+        "partial-write" => (&[WRITE_X, Crash], 1, 0),
+        "takeover" => (&[WRITE_X, Crash, Elect], 3, 0),
+        "own-write" => (&[WRITE_X, Crash, Elect, Write(PARTIAL_SLOT, "y")], 4, 3),
+        "no-op" => (&[WRITE_X, Crash, Elect, Write(PARTIAL_SLOT, "no-op")], 4, 3),
+        "taken-over" => (&[WRITE_X, Crash, Elect, ProposeReported(PARTIAL_SLOT), Write(PARTIAL_SLOT + 1, "y")], 4, 0),
         _ => return None,
-    })
+    };
+    Some(Script { moves, decisive_move, setup_len })
 }
 
 impl TakeoverGame {
@@ -108,7 +115,7 @@ impl TakeoverGame {
     /// until n3 has voted in that slot.
     fn revealed_value(&self, slot: usize) -> Option<&'static str> {
         let [.., n3] = &self.nodes;
-        self.chosen[slot].first().copied().filter(|_| n3.votes[slot].is_some())
+        if n3.votes[slot].is_some() { self.chosen[slot].first().copied() } else { None }
     }
 
     /// Makes the leader and n2 vote for `value` in `slot`, and returns the narration and the drawing of this move.
@@ -123,22 +130,23 @@ impl TakeoverGame {
         }
 
         let ignores_report = self.reported_votes[slot].is_some_and(|vote| vote.value != value);
-        let mut sentences = vec![
-            localise!(
-                strings,
-                if ignores_report { "takeover-ignores" } else { "takeover-proposes" },
-                node,
-                value,
-                slot
-            ),
-            localise!(strings, "takeover-chosen", value, slot),
-        ];
+        let key = if ignores_report { "takeover-ignores" } else { "takeover-proposes" };
+        let mut sentences =
+            vec![localise!(strings, key, node, value, slot), localise!(strings, "takeover-chosen", value, slot)];
         sentences.extend(self.lost_write().map(|value| localise!(strings, "takeover-lost", value)));
 
+        (strings.paragraph(sentences), self.draw_write(slot, value, strings))
+    }
+
+    /// Draws the leader's `Accept` for `value` in `slot`, and n2's reply.
+    fn draw_write(&self, slot: usize, value: &str, strings: &StringTable) -> Drawing {
+        let ballot = self.ballot;
+        let node = ballot.node;
         let class = colour_class(value);
         let ballot_text = localise!(strings, "label-accept-in", ballot);
         let request_text = localise!(strings, "label-slot-value", slot, value);
         let reply_text = localise!(strings, "label-accepted-in", ballot);
+
         let markup = html! {
             g class={ "arrow " (class) } {
                 (label(gap_x(node, N2) + 5 * inward_direction(node), REQUEST_Y - 4, "small", &ballot_text))
@@ -156,7 +164,7 @@ impl TakeoverGame {
         };
 
         let height = if node == N1 { BAND_HEIGHT + EXTRA_LINE_HEIGHT } else { BAND_HEIGHT };
-        (strings.paragraph(sentences), draw_band(&markup, height))
+        draw_band(&markup, height)
     }
 
     /// Elects n3 with n2's promise, and returns the narration and the drawing of this move.
@@ -208,7 +216,7 @@ impl TakeoverGame {
     }
 }
 
-/// Draws the shapes of one move on top of the nodes' timelines.
+/// Draws a move's *band*, its slice of the sequence diagram, by putting `markup` on top of the nodes' timelines.
 fn draw_band(markup: &Markup, height: i32) -> Drawing {
     Drawing { svg: html! { (timelines(height)) (markup) }.into_string(), height }
 }
@@ -240,8 +248,7 @@ impl Game for TakeoverGame {
             Move::Crash => {
                 let node = self.ballot.node;
                 self.node_mut(node).is_down = true;
-                let crash =
-                    text_box(centred_area(column_x(node), 12, 76, 32), "bad", &[localise!(strings, "label-crashes")]);
+                let crash = text_box(fault_area(node), "bad", &[localise!(strings, "label-crashes")]);
                 (localise!(strings, "is-down", node), draw_band(&crash, BAND_HEIGHT))
             }
         };
@@ -305,8 +312,10 @@ impl Game for TakeoverGame {
             }
         }
 
-        for (slot, values) in self.chosen.iter().enumerate().filter(|(slot, _)| self.revealed_value(*slot).is_some()) {
-            sentences.extend(values.iter().map(|&value| localise!(strings, "about-chosen-in", slot, value)));
+        for (slot, values) in self.chosen.iter().enumerate() {
+            if self.revealed_value(slot).is_some() {
+                sentences.extend(values.iter().map(|&value| localise!(strings, "about-chosen-in", slot, value)));
+            }
         }
         strings.paragraph(sentences)
     }

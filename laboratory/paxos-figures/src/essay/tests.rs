@@ -1,8 +1,9 @@
 //! Tests for the essay. They check that each flawed design can be broken and Paxos can't, that both editions are
 //! complete, and that the generated files in `docs` are up to date.
 //!
-//! Tasks and scripts are looked up by the names of their pictures (see `runs.rs`). For example, `"3"` is the attack in
-//! scene 3, and `"rule-2"` is the task that follows the introduction of rule 2.
+//! Tasks (which the reader plays) and scripts (which the reader watches) are looked up by the names of their pictures
+//! in `runs.rs`. For example, `"3"` is the task of breaking scene 3's design, and `"rule-2"` tests the *repair*, which
+//! adds rule 2.
 
 mod conformance;
 mod pictures;
@@ -21,7 +22,7 @@ use super::{
     design::{RULES, Rule},
     generate_files,
     page::SCENE_IDS,
-    runs::{find_script, find_task, playground, runs_for_picture},
+    runs::{Script, Task, find_script, find_task, playground, runs_for_picture},
     takeover::{self, TakeoverGame},
     tree::{Game, State, Verdict},
 };
@@ -50,8 +51,7 @@ fn play_moves(mut game: DecisionGame, moves: &[Move]) -> DecisionGame {
 fn play_takeover(name: &str) -> TakeoverGame {
     let mut game = TakeoverGame::new();
     let strings = Edition::English.string_table();
-    let (moves, ..) = takeover::find_script(name).unwrap();
-    for next_move in moves {
+    for next_move in takeover::find_script(name).unwrap().moves {
         game.make_move(*next_move, &strings);
     }
     game
@@ -71,13 +71,12 @@ fn reachable_states(start: DecisionGame) -> HashSet<DecisionGame> {
 
 /// Returns the game of the task called `name`, without its setup moves.
 fn task_game(name: &str) -> DecisionGame {
-    let (game, ..) = find_task(name).unwrap();
-    game
+    find_task(name).unwrap().game
 }
 
 /// Returns every state that the reader can reach in the task called `name`.
 fn task_states(name: &str) -> HashSet<DecisionGame> {
-    let (game, setup_moves, _) = find_task(name).unwrap();
+    let Task { game, setup_moves, .. } = find_task(name).unwrap();
     reachable_states(play_moves(game, setup_moves))
 }
 
@@ -104,10 +103,8 @@ fn each_design_can_be_broken_and_its_repair_survives_every_attack() {
 
         // The closing message credits the new rule. Rule 2 has no such message, and rule 4's says "A promise did it".
         let rule = &defence["rule-".len()..];
-        let Verdict::Won(reason) = &runs_for_picture(defence, &strings).unwrap()[0].final_state().verdict.clone()
-        else {
-            panic!("{defence}")
-        };
+        let runs = runs_for_picture(defence, &strings).unwrap();
+        let Verdict::Won(reason) = &runs[0].final_state().verdict else { panic!("{defence}") };
         assert!(["2", "4"].contains(&rule) || reason.contains(&format!("Rule {rule} did it")), "{defence}: {reason}");
     }
 }
@@ -116,41 +113,40 @@ fn each_design_can_be_broken_and_its_repair_survives_every_attack() {
 fn each_incorrect_repair_ends_in_a_failure() {
     let choices: Vec<_> =
         all_screens(Edition::English).into_iter().filter(|screen| !screen.repairs.is_empty()).collect();
-    for figure in choices.iter().flat_map(|choice| &choice.repairs).filter_map(|(_, result)| result.figure.as_ref()) {
+    let repairs = choices.iter().flat_map(|choice| &choice.repairs);
+    for figure in repairs.filter_map(|(_, result)| result.figure.as_ref()) {
         if takeover::find_script(&figure.name).is_some() {
             assert_eq!(play_takeover(&figure.name).lost_write(), Some("x"), "{}", figure.name);
             continue;
         }
 
-        let (game, moves, _) = find_script(&figure.name).unwrap();
+        let Script { game, moves, .. } = find_script(&figure.name).unwrap();
         let final_state = play_moves(game, moves);
         assert!(final_state.failure().is_some() || final_state.is_livelock(), "{}", figure.name);
     }
 
     let correct_position =
         |choice: &Screen| choice.repairs.iter().position(|(_, result)| result.figure.is_none()).unwrap();
+    let correct_positions: BTreeSet<_> = choices.iter().map(correct_position).collect();
     assert_eq!(choices.len(), 8);
-    assert_eq!(
-        choices.iter().map(correct_position).collect::<BTreeSet<_>>().len(),
-        3,
-        "the right repair has each position"
-    );
+    assert_eq!(correct_positions.len(), 3, "the right repair has each position");
 }
 
 #[test]
 fn a_holder_only_lock_survives_the_attack_on_the_timed_lock() {
-    let (timed_lock, attack, _) = find_script("lock-timeout").unwrap();
-    let (holder_lock, moves, _) = find_script("holder-lock").unwrap();
-    assert_eq!(moves, attack);
+    let timed_lock = find_script("lock-timeout").unwrap();
+    let holder_lock = find_script("holder-lock").unwrap();
+    let attack = timed_lock.moves;
+    assert_eq!(holder_lock.moves, attack);
 
-    assert_eq!(play_moves(timed_lock, attack).failure(), Some(Failure::TwoValues));
-    assert_eq!(play_moves(holder_lock, attack).failure(), None);
+    assert_eq!(play_moves(timed_lock.game, attack).failure(), Some(Failure::TwoValues));
+    assert_eq!(play_moves(holder_lock.game, attack).failure(), None);
 }
 
 #[test]
 fn pausing_after_a_restart_only_delays_the_failure() {
     let [_, n2, n3] = NODES;
-    let (game, moves, _) = find_script("pause").unwrap();
+    let Script { game, moves, .. } = find_script("pause").unwrap();
     let restart_index = moves.iter().position(|next_move| *next_move == Move::Restart(n2)).unwrap();
     let paused_game = play_moves(game, &moves[..=restart_index]);
     let n3_proposal_after = |moves: &[Move]| {
@@ -199,7 +195,8 @@ fn each_step_of_the_highest_ballot_argument_has_its_own_picture() {
 
 #[test]
 fn the_rule_5_and_same_ballot_pictures_match_their_text() {
-    let play_script = |name| find_script(name).map(|(game, moves, _)| play_moves(game, moves)).unwrap();
+    let play_script = |name| find_script(name).map(|script| play_moves(script.game, script.moves)).unwrap();
+
     // Both halves of rule 5 are needed.
     let failures = ["shared-ballot", "rule-5"].map(|name| play_script(name).failure());
     assert_eq!(failures, [Some(Failure::TwoValues), None]);
@@ -208,10 +205,12 @@ fn the_rule_5_and_same_ballot_pictures_match_their_text() {
     // Two votes for blue in different ballots don't choose it, so green can still win.
     let two_ballots = play_script("two-ballots").cluster;
     let votes = NODES.map(|id| two_ballots.node(id).vote.unwrap().value);
-    assert_eq!((votes, two_ballots.chosen.len()), ([Colour::Blue, Colour::Blue, Colour::Green], 0));
-    assert!(
-        play_script("same-ballot").cluster.has_won(Colour::Green) && play_script("same-ballot").failure().is_none()
-    );
+    assert_eq!(votes, [Colour::Blue, Colour::Blue, Colour::Green]);
+    assert!(two_ballots.chosen.is_empty());
+
+    let same_ballot = play_script("same-ballot");
+    assert!(same_ballot.cluster.has_won(Colour::Green));
+    assert_eq!(same_ballot.failure(), None);
 }
 
 #[test]
@@ -242,9 +241,8 @@ fn the_reader_can_repeat_each_attack_until_the_repair_stops_it() {
     /// Checks that every successful attack on the old design can be replayed on the repaired one, up to the point at
     /// which `repair` blocks it. Both games must have made the same moves so far.
     fn replay_attacks(attack: &DecisionGame, defence: &DecisionGame, repair: Rule) {
-        if defence.defending_rule == Some(repair)
-            || !contains_failure(&reachable_states(attack.clone()), Failure::TwoValues)
-        {
+        let can_still_fail = |game: DecisionGame| contains_failure(&reachable_states(game), Failure::TwoValues);
+        if defence.defending_rule == Some(repair) || !can_still_fail(attack.clone()) {
             return;
         }
 
@@ -254,10 +252,7 @@ fn the_reader_can_repeat_each_attack_until_the_repair_stops_it() {
             if defence.available_moves().contains(&next_move) {
                 replay_attacks(&next_attack, &play_moves(defence.clone(), &[next_move]), repair);
             } else {
-                assert!(
-                    !contains_failure(&reachable_states(next_attack), Failure::TwoValues),
-                    "{next_move:?} is missing in {defence:?}"
-                );
+                assert!(!can_still_fail(next_attack), "{next_move:?} is missing in {defence:?}");
             }
         }
     }
@@ -292,14 +287,12 @@ fn the_log_game_never_loses_a_confirmed_write() {
 
     // At the end of every game, all five nodes have learned each confirmed write.
     visit_states(&run.start, &mut |state| {
-        for value in ["x", "y"].into_iter().filter(|_| state.transitions.is_empty()) {
-            if state.description.contains(&format!("{value} is confirmed")) {
-                assert_eq!(
-                    state.description.matches(&format!("learned w, {value}.")).count(),
-                    5,
-                    "{}",
-                    state.description
-                );
+        let is_final = state.transitions.is_empty();
+        let description = &state.description;
+        for value in ["x", "y"] {
+            if is_final && description.contains(&format!("{value} is confirmed")) {
+                let learner_count = description.matches(&format!("learned w, {value}.")).count();
+                assert_eq!(learner_count, 5, "{description}");
                 confirmed_values.insert(value);
             }
         }
@@ -312,16 +305,15 @@ fn the_log_game_never_loses_a_confirmed_write() {
 #[test]
 fn ballots_and_disks_do_not_appear_before_they_are_introduced() {
     let strings = Edition::English.string_table();
-    for (names, spoiler) in
-        [(&["1", "2", "3", "4", "rule-3", "5"][..], "b1."), (&["rule-4", "6", "rule-6", "7"], "disk")]
-    {
+    let before_ballots = ["1", "2", "3", "4", "rule-3", "5"].as_slice();
+    let before_disks = ["rule-4", "6", "rule-6", "7"].as_slice();
+
+    for (names, spoiler) in [(before_ballots, "b1."), (before_disks, "disk")] {
         for name in names {
             visit_states(&runs_for_picture(name, &strings).unwrap()[0].start, &mut |state| {
                 let step_texts = state.transitions.iter().flat_map(|(step, _)| [&*step.narration, &step.band.svg]);
-                assert!(
-                    !step_texts.chain([&*state.drawing.svg]).any(|text| text.contains(spoiler)),
-                    "{name}: {spoiler}"
-                );
+                let mut texts = step_texts.chain([&*state.drawing.svg]);
+                assert!(!texts.any(|text| text.contains(spoiler)), "{name}: {spoiler}");
             });
         }
     }
@@ -337,8 +329,11 @@ fn the_chapter_and_its_screens_are_short() {
         all_screens(Edition::English).into_iter().filter(|screen| screen.hint.is_none() && screen.repairs.is_empty());
     let mut word_counts: Vec<_> = prose_screens.map(|screen| count_words(&screen.text)).collect();
     word_counts.sort_unstable();
-    assert!(word_counts[word_counts.len() / 2] <= 25, "the median is too high: {word_counts:?}");
-    assert!(word_counts[word_counts.len() - 3] <= 45, "only the two cards may be long: {word_counts:?}");
+
+    let median = word_counts[word_counts.len() / 2];
+    let third_longest = word_counts[word_counts.len() - 3];
+    assert!(median <= 25, "the median is too high: {word_counts:?}");
+    assert!(third_longest <= 45, "only the two cards may be long: {word_counts:?}");
 }
 
 #[test]
@@ -348,7 +343,9 @@ fn the_summary_repeats_the_seven_rules_verbatim() {
         // Each rule is introduced in a quotation, such as `> **Rule 1.** Only a majority decides.`
         let rules = chapter.lines().filter_map(|line| Some(line.strip_prefix("> **")?.split_once("** ")?.1));
         let summary: Vec<_> = (1..).zip(rules).map(|(number, rule)| format!("{number}. {rule}")).collect();
-        assert!(summary.len() == 7 && chapter.replace("\r\n", "\n").contains(&summary.join("\n")), "{summary:?}");
+
+        assert_eq!(summary.len(), RULES.len(), "{summary:?}");
+        assert!(chapter.replace("\r\n", "\n").contains(&summary.join("\n")), "{summary:?}");
     }
 }
 
@@ -369,11 +366,9 @@ fn screen_structure(screen: &Screen, has_chinese: &mut Vec<bool>) -> String {
 
     let repairs: Vec<_> = screen.repairs.iter().map(|(_, result)| screen_structure(result, has_chinese)).collect();
     let tag_counts = ["<blockquote>", "<li>", "<a "].map(|tag| screen.text.matches(tag).count());
-    format!(
-        "{:?} {} {tag_counts:?} {repairs:?}",
-        screen.figure.as_ref().map(|figure| &figure.name),
-        screen.hint.is_some()
-    )
+    let figure_name = screen.figure.as_ref().map(|figure| &figure.name);
+    let has_hint = screen.hint.is_some();
+    format!("{figure_name:?} {has_hint} {tag_counts:?} {repairs:?}")
 }
 
 #[test]
@@ -381,13 +376,12 @@ fn every_screen_and_string_is_translated() {
     let [english, chinese] =
         [Edition::English, Edition::Chinese].map(|edition| parse_scenes(&read_chapter(edition)).unwrap());
     assert_eq!(english.len(), chinese.len());
+
     for (english, chinese) in english.iter().zip(&chinese) {
         let mut has_chinese = Vec::new();
         let expected: Vec<_> = english.screens.iter().map(|screen| screen_structure(screen, &mut Vec::new())).collect();
-        assert_eq!(
-            Vec::from_iter(chinese.screens.iter().map(|screen| screen_structure(screen, &mut has_chinese))),
-            expected
-        );
+        let actual: Vec<_> = chinese.screens.iter().map(|screen| screen_structure(screen, &mut has_chinese)).collect();
+        assert_eq!(actual, expected);
         assert!(!has_chinese.contains(&false), "a text of {:?} is not translated", english.title);
     }
 
@@ -439,11 +433,8 @@ fn the_chinese_page_is_up_to_date() {
     assert_eq!(check_generated_files(Edition::Chinese), ["invent.zh.html"]);
 
     let texts = all_screens(Edition::Chinese).into_iter().map(|screen| screen.text);
-    assert_eq!(
-        texts.filter(|text| text.contains('*')).collect::<Vec<_>>(),
-        [""; 0],
-        "Markdown has not found an emphasis"
-    );
+    let with_asterisks: Vec<_> = texts.filter(|text| text.contains('*')).collect();
+    assert_eq!(with_asterisks, [""; 0], "Markdown has not found an emphasis");
 }
 
 #[test]

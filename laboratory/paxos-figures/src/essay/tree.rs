@@ -1,5 +1,6 @@
-//! Plays every sequence of moves in a game and stores the results as a graph, which the page then only has to look up.
-//! Sequences that lead to the same state share it.
+//! Plays every sequence of moves in one of the essay's games and stores the results as a graph, so that the interactive
+//! page only has to look them up. Sequences that lead to the same state share it. A [`Run`] is one path through the
+//! graph.
 
 use std::{collections::HashMap, fmt::Debug, hash::Hash, rc::Rc};
 
@@ -62,9 +63,13 @@ pub(super) struct State {
 
 impl State {
     fn new(game: &impl Game, verdict: Verdict, transitions: Vec<(Step, Rc<Self>)>, strings: &StringTable) -> Rc<Self> {
-        let fewest_after_move = transitions.iter().filter_map(|(_, state)| state.moves_to_win).min();
-        let moves_to_win =
-            if matches!(verdict, Verdict::Won(_)) { Some(0) } else { fewest_after_move.map(|moves| moves + 1) };
+        let moves_to_win_after_best_move = transitions.iter().filter_map(|(_, state)| state.moves_to_win).min();
+        let moves_to_win = if matches!(verdict, Verdict::Won(_)) {
+            Some(0)
+        } else {
+            moves_to_win_after_best_move.map(|moves| moves + 1)
+        };
+
         Rc::new(Self {
             drawing: game.draw_state(strings),
             description: game.describe_state(strings),
@@ -103,11 +108,12 @@ impl Run {
         example_moves: &[G::Move],
         strings: &StringTable,
     ) -> Self {
-        let start = build_chain(game, setup_moves, strings, &|game| explore(game, &mut HashMap::new(), 0, strings));
+        let explore_all_moves = |game: &G| explore(game, &mut HashMap::new(), 0, strings);
+        let start = build_chain(game, setup_moves, strings, &explore_all_moves);
 
         // Each state in the setup has only one transition, so its index is 0.
-        let mut run =
-            Self { start, path: vec![0; setup_moves.len()], setup_len: setup_moves.len(), decisive_move: None };
+        let setup_len = setup_moves.len();
+        let mut run = Self { start, path: vec![0; setup_len], setup_len, decisive_move: None };
         let mut game = game.clone();
         for setup_move in setup_moves {
             game.make_move(*setup_move, strings);
@@ -127,7 +133,8 @@ impl Run {
 
     /// Builds a run that the reader only watches. Its moves don't have to be among the game's available moves.
     pub(super) fn script<G: Game>(game: &G, moves: &[G::Move], decisive_move: usize, strings: &StringTable) -> Self {
-        let start = build_chain(game, moves, strings, &|game| State::new(game, Verdict::Lost, Vec::new(), strings));
+        let build_final_state = |game: &G| State::new(game, Verdict::Lost, Vec::new(), strings);
+        let start = build_chain(game, moves, strings, &build_final_state);
         Self { start, path: vec![0; moves.len()], setup_len: 0, decisive_move: Some(decisive_move) }
     }
 
@@ -163,6 +170,7 @@ fn build_chain<G: Game>(
     build_last: &dyn Fn(&G) -> Rc<State>,
 ) -> Rc<State> {
     let Some((first_move, later_moves)) = moves.split_first() else { return build_last(game) };
+
     let mut successor = game.clone();
     let step = successor.make_move(*first_move, strings);
     let next_state = build_chain(&successor, later_moves, strings, build_last);

@@ -1,8 +1,8 @@
 //! Arranges the events of a message sequence diagram into rows.
 //!
 //! The rows must show each node's events in the order in which they happened. That includes the sending of a message,
-//! even if the plan names only its arrival. To save space, an event may move up into an earlier row, but never past
-//! another event at the same node.
+//! even if the figure's plan names only its arrival. To save space, an event may move up into an earlier row, but never
+//! past another event at the same node.
 
 use crate::{
     phrase,
@@ -13,7 +13,8 @@ use crate::{
 pub(crate) enum Row<'a> {
     /// The same event at different nodes, such as the votes for one proposal.
     Boxes(Vec<&'a Event>),
-    /// The sending of a message. If another node sends the same message and it is slow, the two share a row.
+    /// The sending of a message. If another node sends the same message and it is *slow* (it doesn't arrive in the row
+    /// where it is sent), the two share a row.
     Fans(Vec<Fan<'a>>),
     /// The arrival of a slow or duplicated message that was sent in an earlier row.
     LateArrival { arrival: &'a Event, is_duplicate: bool },
@@ -39,30 +40,19 @@ pub(crate) fn arrange_rows<'a>(run: &'a Run, scenes: &[Scene<'a>]) -> Vec<Row<'a
         let first_free_row = rows.iter().rposition(involves_node).map_or(0, |index| index + 1);
 
         if event.is_send() {
-            rows.push(Row::Fans(vec![Fan {
-                send: event,
-                arrivals: vec![],
-                slow_receivers: vec![],
-                arrives_later: false,
-            }]));
+            let fan = Fan { send: event, arrivals: vec![], slow_receivers: vec![], arrives_later: false };
+            rows.push(Row::Fans(vec![fan]));
         } else if event.is_delivery() {
             place_arrival(&mut rows, first_free_row, run.find_send(event), event);
         } else {
-            let group = rows[first_free_row..].iter_mut().rev().find_map(|row| match row {
-                Row::Boxes(group) if group.iter().all(|other| event.can_group_with(other)) => Some(group),
-                _ => None,
-            });
-            match group {
-                Some(group) => group.push(event),
-                None => rows.push(Row::Boxes(vec![event])),
-            }
+            place_box(&mut rows, first_free_row, event);
         }
     }
 
     merge_slow_sends(run, rows)
 }
 
-/// Returns the events that the plan names, plus the send of each delivered or lost message, in the order of the run.
+/// Returns the events that `scenes` show, plus the send of each delivered or lost message, in the order of the run.
 pub(crate) fn events_with_sends<'a>(run: &'a Run, scenes: &[Scene<'a>]) -> Vec<&'a Event> {
     let mut events: Vec<&Event> = scenes.iter().flat_map(|scene| scene.events.iter().copied()).collect();
     let sends: Vec<&Event> =
@@ -84,6 +74,19 @@ pub(crate) fn involves(run: &Run, event: &Event, node: &str) -> bool {
     }
 }
 
+/// Adds an event to the last row, from `first_free_row` on, whose boxes it can be grouped with, or else to a new row.
+fn place_box<'a>(rows: &mut Vec<Row<'a>>, first_free_row: usize, event: &'a Event) {
+    for row in rows[first_free_row..].iter_mut().rev() {
+        if let Row::Boxes(group) = row
+            && group.iter().all(|other| event.can_group_with(other))
+        {
+            group.push(event);
+            return;
+        }
+    }
+    rows.push(Row::Boxes(vec![event]));
+}
+
 /// Adds an arrival to the row in which its message was sent. If the receiver already has an event in that row or a
 /// later one, the arrival gets a new row instead.
 fn place_arrival<'a>(rows: &mut Vec<Row<'a>>, first_free_row: usize, send: &Event, arrival: &'a Event) {
@@ -94,11 +97,12 @@ fn place_arrival<'a>(rows: &mut Vec<Row<'a>>, first_free_row: usize, send: &Even
     let (send_row, fan) = fans.find(|(_, fan)| std::ptr::eq(fan.send, send)).expect("each message has its departure");
 
     if send_row >= first_free_row || arrival.is_lost() {
-        return fan.arrivals.push(arrival);
+        fan.arrivals.push(arrival);
+        return;
     }
 
-    let is_duplicate =
-        fan.slow_receivers.contains(&&*arrival.node) || fan.arrivals.iter().any(|other| other.node == arrival.node);
+    let is_duplicate = fan.slow_receivers.contains(&arrival.node.as_str())
+        || fan.arrivals.iter().any(|other| other.node == arrival.node);
     if !is_duplicate {
         fan.slow_receivers.push(&arrival.node);
     }

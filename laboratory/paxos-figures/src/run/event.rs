@@ -103,13 +103,25 @@ pub(super) struct EventReader {
     /// The index of the current command.
     step: usize,
     /// For each ballot, the last node that sent `Prepare` or `Accept` in it. The ballot itself isn't enough, because a
-    /// mutant may use ballots that don't identify a node.
+    /// deliberately broken protocol may use ballots that don't identify a node.
     proposers: BTreeMap<String, String>,
 }
 
 impl EventReader {
     /// Records the events of one command, given the state of the cluster before and after it.
     pub(super) fn read_command(&mut self, command: &str, before: &View, after: &View) {
+        self.record_command(command, before, after);
+        for effect in &after.effects {
+            self.read_effect(effect);
+        }
+        self.record_ignored_probes();
+        self.record_decisions(after);
+
+        self.step += 1;
+    }
+
+    /// Records the event that the command itself represents, as opposed to its effects.
+    fn record_command(&mut self, command: &str, before: &View, after: &View) {
         match command.split(' ').collect::<Vec<_>>()[..] {
             // The trace of these commands doesn't mention the delivered message again.
             ["deliver" | "duplicate", _, ..] => {
@@ -134,29 +146,25 @@ impl EventReader {
             }
             _ => {}
         }
+    }
 
-        for effect in &after.effects {
-            self.read_effect(effect);
-        }
-        self.record_ignored_probes();
-
+    /// Records each value that became chosen during the current command.
+    fn record_decisions(&mut self, after: &View) {
         let decisions = after.chosen.as_deref().unwrap_or_default();
         let command_number = self.step + 1;
+
         for chosen in decisions.iter().filter(|chosen| chosen.since == command_number) {
             let is_conflicting = decisions.iter().any(|other| other.slot == chosen.slot && other.value != chosen.value);
             self.record("", "", EventKind::Chosen { chosen: chosen.clone(), is_conflicting });
 
             // Move the new event directly after the deciding vote. That vote makes the value chosen, even if the same
             // command also delivers the reply.
-            let vote = format!("votes {} in {}", chosen.value, chosen.ballot);
-            if let Some(vote_index) =
-                self.events.iter().rposition(|event| event.step == self.step && event.matches(&vote))
-            {
+            let vote_name = format!("votes {} in {}", chosen.value, chosen.ballot);
+            let is_deciding_vote = |event: &Event| event.step == self.step && event.matches(&vote_name);
+            if let Some(vote_index) = self.events.iter().rposition(is_deciding_vote) {
                 self.events[vote_index + 1..].rotate_right(1);
             }
         }
-
-        self.step += 1;
     }
 
     /// Adds an event for each node that ignored a `Probe` in this step. Such a node leaves nothing in the trace, but
@@ -167,7 +175,8 @@ impl EventReader {
         let is_silent =
             |node: &String| !current_events().any(|event| event.node == *node && event.matches("sends Willing"));
 
-        for node in probes.map(|event| event.node.clone()).filter(is_silent).collect::<Vec<_>>() {
+        let silent_nodes: Vec<_> = probes.map(|event| event.node.clone()).filter(is_silent).collect();
+        for node in silent_nodes {
             self.record_other(&node, "does not answer");
         }
     }
@@ -208,7 +217,9 @@ impl EventReader {
         let Some((output, earlier_events)) = self.events.split_last() else { return };
         let is_simultaneous_send =
             |event: &&Event| event.is_send() && event.step == output.step && event.node == output.node;
-        let first_send = earlier_events.len() - earlier_events.iter().rev().take_while(is_simultaneous_send).count();
+        let send_count = earlier_events.iter().rev().take_while(is_simultaneous_send).count();
+
+        let first_send = earlier_events.len() - send_count;
         self.events[first_send..].rotate_right(1);
     }
 
@@ -233,7 +244,9 @@ impl EventReader {
         // The trace may split a broadcast over several lines, which are merged into one event.
         let previous_event = self.events.last_mut().filter(|event| event.step == self.step && event.node == node);
         match previous_event.map(|event| &mut event.kind) {
-            Some(EventKind::Sent { text: previous_text, to }) if *previous_text == text => to.extend(receivers),
+            Some(EventKind::Sent { text: previous_text, to: previous_receivers }) if *previous_text == text => {
+                previous_receivers.extend(receivers);
+            }
             _ => self.record(node, to[0], EventKind::Sent { text, to: receivers.collect() }),
         }
     }

@@ -32,9 +32,9 @@ fn the_book_and_the_page_style_each_stage_alike() {
         (book_css, ".box.learned", "fill-opacity: 1;"),
         (&page_css, ".cell.learned", "background: var(--value);"),
     ] {
-        let mut rules = css.split('}').filter_map(|rule| rule.split_once('{'));
+        let mut css_rules = css.split('}').filter_map(|rule| rule.split_once('{'));
         let is_declared =
-            rules.any(|(rule_selector, body)| rule_selector.trim() == selector && body.contains(declaration));
+            css_rules.any(|(rule_selector, body)| rule_selector.trim() == selector && body.contains(declaration));
         assert!(is_declared, "{selector} lacks {declaration}");
     }
 }

@@ -7,7 +7,8 @@ use crate::{
     run::{Event, Run, Scene},
 };
 
-/// Calls `check` with the name, run and scenes of each figure, and fails if it returns any problems.
+/// Calls `check` with each figure's name, its run and its scenes (the panels with their events), and fails if it
+/// returns any problems.
 fn check_each_figure(check: impl Fn(&str, &Run, &[Scene<'_>]) -> Vec<String>) {
     let mut failures = Vec::new();
     for name in file_stems("docs/figures") {
@@ -35,15 +36,12 @@ fn grouping_preserves_the_order_of_events_at_each_node() {
             let events_at_node = groups.iter().flatten().filter(|event| involves(run, event, node));
             events_at_node.map(|event| run.position(event)).is_sorted()
         };
-        run.node_names()
-            .into_iter()
-            .filter(|node| !is_in_order(node))
-            .map(|node| format!("the order at {node}"))
-            .collect()
+        let misordered_nodes = run.node_names().into_iter().filter(|node| !is_in_order(node));
+        misordered_nodes.map(|node| format!("the order at {node}")).collect()
     });
 }
 
-/// This test reads the stored SVG file, so it also catches bugs in the coordinates.
+/// Checks the stored SVG file itself, so that it also catches bugs in the coordinates.
 #[test]
 fn each_arrow_starts_where_its_message_was_sent() {
     check_each_figure(|name, run, scenes| {

@@ -1,5 +1,6 @@
-//! Draws the current state of a [`DecisionGame`]: a card for each node, the link between n1 and n3, and the outcome,
-//! which the reader can see but the nodes can't.
+//! Draws the current state of a [`DecisionGame`]: a card (a box that lists the state) for each node, the link between
+//! n1 and n3, and the outcome, which the reader can see but the nodes can't. Designs without votes also show the two
+//! database servers whose primary is being chosen.
 
 use maud::{Markup, html};
 use paxos_process::NodeId;
@@ -40,10 +41,11 @@ pub(super) fn draw_state(game: &DecisionGame, strings: &StringTable) -> Drawing 
         (outer_link(game.links, CARD_TOP + card_height, strings))
         (outcome(game, outcome_top, strings))
         @if shows_servers {
-            (servers(PROPOSERS.map(|id| cluster.has_won(Colour::wanted_by(id))), outcome_top, strings))
+            (servers(PROPOSERS.map(|id| cluster.has_won(Colour::requested_by(id))), outcome_top, strings))
         }
     };
-    Drawing { svg: markup.into_string(), height: outcome_top + if shows_servers { 58 } else { 27 } }
+    let outcome_height = if shows_servers { 58 } else { 27 };
+    Drawing { svg: markup.into_string(), height: outcome_top + outcome_height }
 }
 
 /// Draws a node's in-flight proposal, if it has one, as an envelope that the reader can click to deliver it.
@@ -66,11 +68,11 @@ fn envelope(cluster: &Cluster, id: NodeId) -> Markup {
 /// client wants.
 fn card_rows(cluster: &Cluster, id: NodeId, strings: &StringTable) -> Vec<CardRow> {
     let design = cluster.design;
-    let state = cluster.node(id);
+    let node_state = cluster.node(id);
     let mut rows = Vec::new();
     let mut add_row = |class: &str, text| rows.push(CardRow { class: class.to_owned(), text });
 
-    match (state.promise, state.lock_holder) {
+    match (node_state.promise, node_state.lock_holder) {
         (Some(ballot), _) => add_row("open", localise!(strings, "label-promised", ballot)),
         (_, Some(node)) => add_row("open", localise!(strings, "label-locked-for", node)),
         _ if design.has_ballots() => add_row("empty", localise!(strings, "label-no-promise")),
@@ -79,13 +81,13 @@ fn card_rows(cluster: &Cluster, id: NodeId, strings: &StringTable) -> Vec<CardRo
     }
 
     if design.has_votes() {
-        let class = state.vote.map_or("empty".to_owned(), |vote| vote_class(cluster, vote));
-        add_row(&class, vote_label(design, state.vote, strings));
+        let class = node_state.vote.map_or("empty".to_owned(), |vote| vote_class(cluster, vote));
+        add_row(&class, vote_label(design, node_state.vote, strings));
     }
 
-    let value = state.learned.unwrap_or(Colour::wanted_by(id));
+    let value = node_state.learned.unwrap_or(Colour::requested_by(id));
     let learned_class = format!("learned {}", colour_class(value.name()));
-    match state.learned {
+    match node_state.learned {
         Some(_) if cluster.chosen.iter().any(|vote| vote.value == value) => {
             add_row(&learned_class, localise!(strings, "label-has-learned", value));
         }
@@ -109,15 +111,17 @@ pub(super) fn vote_label(design: Design, vote: Option<Vote>, strings: &StringTab
 /// Returns the CSS classes for a vote. It gets a thick border if it belongs to a proposal that was chosen. In a design
 /// without ballots, only the values are compared.
 pub(super) fn vote_class(cluster: &Cluster, vote: Vote) -> String {
-    let matches_vote = |winner: &Vote| *winner == vote || (winner.value == vote.value && !cluster.design.has_ballots());
-    let is_chosen = cluster.chosen.iter().any(matches_vote);
-    format!("{}{}", if is_chosen { "chosen " } else { "" }, colour_class(vote.value.name()))
+    let matches_vote =
+        |chosen_vote: &Vote| *chosen_vote == vote || (chosen_vote.value == vote.value && !cluster.design.has_ballots());
+    let colour = colour_class(vote.value.name());
+    if cluster.chosen.iter().any(matches_vote) { format!("chosen {colour}") } else { colour.to_owned() }
 }
 
 /// Draws the link between n1 and n3, which passes below n2. A broken link has a gap for its label.
 fn outer_link(links: Links, top: i32, strings: &StringTable) -> Markup {
     let y = top + 12;
     let middle = WIDTH / 2;
+
     html! {
         g {
             @if links == Links::Broken {
@@ -160,19 +164,19 @@ fn outcome(game: &DecisionGame, y: i32, strings: &StringTable) -> Markup {
             // A warning takes up the middle, so each chosen value then moves under its proposer.
             @for id in PROPOSERS {
                 @let box_x = if warning_key.is_some() { column_x(id) } else { middle };
-                @if let Some(shape) = chosen_box(box_x, Colour::wanted_by(id)) { (shape) }
+                @if let Some(shape) = chosen_box(box_x, Colour::requested_by(id)) { (shape) }
             }
         }
     }
 }
 
 /// Draws the blue and green database servers as cylinders. A server acts as the primary as soon as a node has given its
-/// colour to a client, and `are_primary` says for which servers this is the case.
+/// colour to a client. `are_primary` holds this flag for blue, then for green.
 pub(in crate::essay) fn servers(are_primary: [bool; 2], y: i32, strings: &StringTable) -> Markup {
     html! {
         @for (id, is_primary) in PROPOSERS.into_iter().zip(are_primary) {
             @let centre = column_x(id);
-            @let value = Colour::wanted_by(id);
+            @let value = Colour::requested_by(id);
             @let (class, text_class) = if is_primary { ("learned", "inverse") } else { ("open", "") };
             @let role = localise!(strings, if is_primary { "label-primary" } else { "label-waits" });
             g class="late" {

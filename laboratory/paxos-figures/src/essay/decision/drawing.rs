@@ -12,12 +12,17 @@ use crate::{
         cluster::{Event, Move, N2, NODES, Refusal, Vote},
         design::{Design, Rule},
         picture::{
-            BAND_HEIGHT, Drawing, IN_FLIGHT_OFFSET, REPLY_Y, REQUEST_Y, arrow, centred_area, column_x, gap_x,
-            inward_direction, label, text_box, timelines,
+            BAND_HEIGHT, Drawing, IN_FLIGHT_OFFSET, REPLY_Y, REQUEST_Y, arrow, centred_area, column_x, fault_area,
+            gap_x, inward_direction, label, text_box, timelines,
         },
         strings::{Localise as _, localise},
     },
 };
+
+const STATE_BOX_WIDTH: i32 = 54;
+const STATE_BOX_HEIGHT: i32 = 31;
+/// The distance from a timeline to the centre of a box that is drawn beside it.
+const SIDE_OFFSET: i32 = STATE_BOX_WIDTH / 2 + 2;
 
 impl Turn<'_> {
     pub(super) fn draw_band(&self) -> Drawing {
@@ -50,7 +55,7 @@ impl Turn<'_> {
         let design = self.before.design;
         let fault_box = |id, class, keys: &[&str]| {
             let lines: Vec<_> = keys.iter().map(|key| localise!(strings, key)).collect();
-            text_box(centred_area(column_x(id), 12, 76, 32), class, &lines)
+            text_box(fault_area(id), class, &lines)
         };
 
         match event {
@@ -118,6 +123,7 @@ impl Turn<'_> {
             @let request_text = localise!(strings, request_key, value, ballot);
             (arrow(from, to, REQUEST_Y, &format!("slow {class}"), &request_text))
             @match reply {
+                // A node that only copies values doesn't reply.
                 _ if design == Design::COPIES => {},
                 _ if matches!(self.last_move, Move::DeliverWithoutReply(..)) => {
                     g class={ "arrow back " (class) } {
@@ -140,18 +146,21 @@ impl Turn<'_> {
         let before = self.before.node(id);
         let after = cluster.node(id);
 
+        let box_at = |centre_x, y| centred_area(centre_x, y, STATE_BOX_WIDTH, STATE_BOX_HEIGHT);
         let area = match self.last_move {
             Move::Crash(_) | Move::Restart(_) => return html! {},
-            Move::Prepare(N2, to) if id == N2 => centred_area(column_x(id) + 29 * inward_direction(to), 24, 54, 31),
-            _ if id == N2 => centred_area(column_x(id), 21, 54, 31),
-            _ => centred_area(column_x(id) - 29 * inward_direction(id), 24, 54, 31),
+            Move::Prepare(N2, to) if id == N2 => box_at(column_x(id) + SIDE_OFFSET * inward_direction(to), 24),
+            _ if id == N2 => box_at(column_x(id), 21),
+            _ => box_at(column_x(id) - SIDE_OFFSET * inward_direction(id), 24),
         };
 
-        let shape = if let Some(value) = after.learned.filter(|_| before.learned.is_none()) {
+        let newly_learned = after.learned.filter(|_| before.learned.is_none());
+        let new_vote = after.vote.filter(|_| before.vote != after.vote && cluster.design.has_votes());
+        let shape = if let Some(value) = newly_learned {
             let is_chosen = cluster.chosen.iter().any(|vote| vote.value == value);
             let verb = localise!(strings, if is_chosen { "label-learned" } else { "label-answers" });
             text_box(area, &format!("learned {}", colour_class(value.name())), &[verb, value.localised(strings)])
-        } else if let Some(vote) = after.vote.filter(|_| before.vote != after.vote && cluster.design.has_votes()) {
+        } else if let Some(vote) = new_vote {
             let lines = if cluster.design.has_ballots() {
                 [vote.value.localised(strings), vote.ballot.localised(strings)]
             } else {

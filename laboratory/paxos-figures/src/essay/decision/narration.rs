@@ -1,5 +1,8 @@
 //! Describes a [`DecisionGame`](super::DecisionGame) in text: the label on a move's button, the sentences that narrate
 //! its events, and the state of each node.
+//!
+//! [`localise`] fills each placeholder from the variable of the same name, so names such as `old` and `own` must match
+//! the string tables.
 
 use paxos_messages::Ballot;
 use paxos_process::NodeId;
@@ -17,7 +20,7 @@ impl Turn<'_> {
         let has_votes = self.before.design.has_votes();
         match self.last_move {
             Move::Propose(node) => {
-                let value = Colour::wanted_by(node);
+                let value = Colour::requested_by(node);
                 localise!(strings, if has_votes { "move-propose" } else { "move-suggest-to" }, node, value)
             }
             Move::Prepare(from, to) if self.before.node(from).highest_ballot.is_some() => {
@@ -58,13 +61,9 @@ impl Turn<'_> {
 
         let sentence = match event {
             Event::PrepareDelivered { from, to, reply: Err(refusal), .. }
-            | Event::ProposalDelivered { from, to, reply: Err(refusal), .. } => match refusal {
-                Refusal::Promised(ballot) => localise!(strings, "refuses-promised", from, to, ballot),
-                Refusal::Voted(value) => localise!(strings, "refuses-voted", to, value),
-                Refusal::Locked(node) => localise!(strings, "refuses-locked", to, node),
-                Refusal::NotLockHolder => localise!(strings, "refuses-not-holder", from, to),
-                Refusal::Silent => localise!(strings, "stays-silent", from, to),
-            },
+            | Event::ProposalDelivered { from, to, reply: Err(refusal), .. } => {
+                self.describe_refusal(from, to, refusal)
+            }
             Event::PrepareDelivered { from, to, ballot, reply: Ok(report) } => {
                 return self.describe_reply(from, to, ballot, report);
             }
@@ -85,28 +84,21 @@ impl Turn<'_> {
                 localise!(strings, "is-down-with-proposal", node)
             }
             Event::Crashed(node) => localise!(strings, "is-down", node),
-            Event::Restarted(node) => {
-                let key = match design.flaw {
-                    _ if design.has_rule(Rule::Disk) => "is-back",
-                    Some(Flaw::WriteAfterSending) => "is-back-without-vote",
-                    Some(Flaw::PauseAfterRestart) => "is-back-and-silent",
-                    _ => "is-back-empty",
-                };
-                localise!(strings, key, node)
-            }
-            Event::TimedOut(node) => {
-                let key = match design.flaw {
-                    Some(Flaw::SkipSilent) => "skips-silent",
-                    Some(Flaw::BlueWinsTies) => "sees-tie",
-                    Some(Flaw::OneProposer) => "may-not-propose",
-                    Some(Flaw::Lock | Flaw::HolderLock) => "lock-ends",
-                    Some(Flaw::PauseAfterRestart) => "pause-ends",
-                    _ => "still-waits",
-                };
-                localise!(strings, key, node)
-            }
+            Event::Restarted(node) => localise!(strings, restart_key(design), node),
+            Event::TimedOut(node) => localise!(strings, timeout_key(design), node),
         };
         vec![sentence]
+    }
+
+    fn describe_refusal(&self, from: NodeId, to: NodeId, refusal: Refusal) -> String {
+        let strings = self.strings;
+        match refusal {
+            Refusal::Promised(ballot) => localise!(strings, "refuses-promised", from, to, ballot),
+            Refusal::Voted(value) => localise!(strings, "refuses-voted", to, value),
+            Refusal::Locked(node) => localise!(strings, "refuses-locked", to, node),
+            Refusal::NotLockHolder => localise!(strings, "refuses-not-holder", from, to),
+            Refusal::Silent => localise!(strings, "stays-silent", from, to),
+        }
     }
 
     /// Describes a successful reply in phase 1: the promise or lock, if the design has one, and the reported vote.
@@ -145,11 +137,11 @@ impl Turn<'_> {
                 };
                 sentences.push(localise!(strings, key, node, value));
             }
-            [Some(_), None] if value != Colour::wanted_by(node) => {
+            [Some(_), None] if value != Colour::requested_by(node) => {
                 sentences.push(localise!(strings, "keeps-own-vote", node, value));
             }
-            _ if value != Colour::wanted_by(node) => {
-                let own = Colour::wanted_by(node);
+            _ if value != Colour::requested_by(node) => {
+                let own = Colour::requested_by(node);
                 sentences.push(localise!(strings, "gives-up", node, own));
             }
             _ => {}
@@ -164,6 +156,28 @@ impl Turn<'_> {
         };
         sentences.push(localise!(strings, key, node, value));
         sentences
+    }
+}
+
+/// Returns the key of the sentence that describes a restart in `design`.
+const fn restart_key(design: Design) -> &'static str {
+    match design.flaw {
+        _ if design.has_rule(Rule::Disk) => "is-back",
+        Some(Flaw::WriteAfterSending) => "is-back-without-vote",
+        Some(Flaw::PauseAfterRestart) => "is-back-and-silent",
+        _ => "is-back-empty",
+    }
+}
+
+/// Returns the key of the sentence that describes a timeout in `design`.
+const fn timeout_key(design: Design) -> &'static str {
+    match design.flaw {
+        Some(Flaw::SkipSilent) => "skips-silent",
+        Some(Flaw::BlueWinsTies) => "sees-tie",
+        Some(Flaw::OneProposer) => "may-not-propose",
+        Some(Flaw::Lock | Flaw::HolderLock) => "lock-ends",
+        Some(Flaw::PauseAfterRestart) => "pause-ends",
+        _ => "still-waits",
     }
 }
 

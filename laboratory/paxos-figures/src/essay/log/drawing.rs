@@ -2,7 +2,7 @@
 //! bands come a card with each node's slots, the two clients and the line that marks the split.
 
 use maud::{Markup, html};
-use paxos_board::{Cell, Column};
+use paxos_board::{Cell, Column, Moved};
 
 use super::{CLIENT_VALUES, ClientState, LEFT, LogGame, Move, NODE_COUNT, RIGHT, node_id};
 use crate::{
@@ -29,19 +29,6 @@ pub(super) fn draw_band(game: &LogGame, last_move: Move, strings: &StringTable) 
         .iter()
         .find_map(|prefix| game.last_messages.iter().find(|message| message.text.starts_with(prefix)));
 
-    // Find each receiver of the broadcast, and whether its copy was lost.
-    let node_index = |text: &str| (0..NODE_COUNT).find(|node| node_id(*node).to_string() == text).expect("a node");
-    let mut receivers = Vec::new();
-    for message in &game.last_messages {
-        let is_copy = broadcast.is_some_and(|sent| message.from == sent.from && message.text == sent.text);
-        if is_copy && message.from != message.to {
-            let receiver = (node_index(&message.to), message.is_lost);
-            if !receivers.contains(&receiver) {
-                receivers.push(receiver);
-            }
-        }
-    }
-
     let height = if broadcast.is_some() { 50 } else { 24 };
     let markup = html! {
         (timelines(game, height))
@@ -50,7 +37,9 @@ pub(super) fn draw_band(game: &LogGame, last_move: Move, strings: &StringTable) 
             g class={ "arrow " (class) } {
                 @let label_x = sender_x.clamp(70, WIDTH - 60);
                 text class="middle small halo" x=(label_x) y="13" { (localise!(strings, label_key)) }
-                @for (receiver, is_lost) in receivers { (arrow(game, sender_x, node_x(receiver), is_lost)) }
+                @for (receiver, is_lost) in broadcast_receivers(game, broadcast) {
+                    (arrow(game, sender_x, node_x(receiver), is_lost))
+                }
             }
         } @else {
             // Without a broadcast, the move is either the split or a write that found no leader.
@@ -59,6 +48,25 @@ pub(super) fn draw_band(game: &LogGame, last_move: Move, strings: &StringTable) 
         }
     };
     Drawing { svg: markup.into_string(), height }
+}
+
+/// Returns each other node to which `broadcast` was sent, and whether its copy was lost.
+fn broadcast_receivers(game: &LogGame, broadcast: &Moved) -> Vec<(usize, bool)> {
+    let mut receivers = Vec::new();
+    for message in &game.last_messages {
+        let is_copy = message.from == broadcast.from && message.text == broadcast.text;
+        if is_copy && message.from != message.to {
+            let receiver = (node_index(&message.to), message.is_lost);
+            if !receivers.contains(&receiver) {
+                receivers.push(receiver);
+            }
+        }
+    }
+    receivers
+}
+
+fn node_index(name: &str) -> usize {
+    (0..NODE_COUNT).find(|node| node_id(*node).to_string() == name).expect("a node")
 }
 
 /// Draws one arrow of a broadcast. A lost message ends in a cross at the split.
@@ -101,6 +109,7 @@ pub(super) fn draw_state(game: &LogGame, strings: &StringTable) -> Drawing {
         hidden_slots.iter().flat_map(|slot| &slot.cells).all(|cell| *cell == Cell::default()),
         "a slot is not drawn"
     );
+
     let height = slot_top(VISIBLE_SLOTS) + 42;
 
     let markup = html! {
@@ -123,13 +132,14 @@ pub(super) fn draw_state(game: &LogGame, strings: &StringTable) -> Drawing {
 fn card(game: &LogGame, node: usize, slots: &[Column], strings: &StringTable) -> Markup {
     let x = node_x(node);
     let member = &game.view.nodes[node];
-    let (class, role_key) = if game.is_leader(node) { ("strong", "label-leader") } else { ("note", "label-follower") };
+    let (role_class, role_key) =
+        if game.is_leader(node) { ("strong", "label-leader") } else { ("note", "label-follower") };
 
     html! {
         (rectangle(centred_area(x, CARD_TOP, 59, slot_top(VISIBLE_SLOTS) - CARD_TOP), "node"))
         @if game.is_leader(node) { (rectangle(centred_area(x, CARD_TOP + 22, 51, 17), "leads")) }
         (label(x, CARD_TOP + 17, "name", &member.name))
-        (label(x, CARD_TOP + 35, class, &localise!(strings, role_key)))
+        (label(x, CARD_TOP + 35, role_class, &localise!(strings, role_key)))
         @for (index, slot) in slots.iter().enumerate() {
             @let area = centred_area(x, slot_top(index), 51, SLOT_HEIGHT - 4);
             @let cell = &slot.cells[node];

@@ -49,7 +49,8 @@ impl RealCluster {
         node.disk.append(&mut out.records);
 
         for send in out.sends.into_iter().chain(out.sends_after_sync) {
-            let to = match send.message {
+            let receiver = match send.message {
+                // A request reaches only its sender's own acceptor for now.
                 Message::Prepare { .. } | Message::Accept { .. } => {
                     self.node_mut(id).last_request = Some(send.message.clone());
                     id
@@ -57,7 +58,7 @@ impl RealCluster {
                 Message::Learn { .. } => continue,
                 _ => send.to.iter().next().unwrap(),
             };
-            self.step(to, Event::Receive { from: id, message: send.message });
+            self.step(receiver, Event::Receive { from: id, message: send.message });
         }
     }
 
@@ -72,7 +73,7 @@ impl RealCluster {
         match next_move {
             Move::Prepare(from, to) => {
                 let is_first_attempt = self.node_mut(from).replica.proposer().opened().is_none();
-                let request = Event::Request(Request::Propose(Colour::wanted_by(from)));
+                let request = Event::Request(Request::Propose(Colour::requested_by(from)));
                 self.step(from, if is_first_attempt { request } else { Event::Timeout(Timer::Retry) });
                 // The essay's nodes skip a ballot that their own acceptor would refuse, whereas a real one needs a
                 // retry.
@@ -102,20 +103,23 @@ fn assert_equivalent(game: &DecisionGame, real_cluster: &RealCluster, visited: &
     for (id, RealNode { replica, .. }) in NODES.into_iter().zip(&real_cluster.nodes) {
         let model = game.cluster.node(id);
         let model_state = (model.promise, model.vote.map(|vote| (vote.ballot, vote.value)), model.learned);
+
         let acceptor = replica.acceptor();
         let real_vote = acceptor.accepted().map(|vote| (vote.ballot, vote.value));
         let real_state = (acceptor.promised(), real_vote, replica.learner().learned().copied());
         assert_eq!(model_state, real_state, "{id} in {game:?}");
     }
 
-    if visited.insert(game.clone()) {
-        for next_move in game.available_moves() {
-            let mut game = game.clone();
-            let mut real_cluster = real_cluster.clone();
-            game.apply(next_move);
-            real_cluster.apply(next_move);
-            assert_equivalent(&game, &real_cluster, visited);
-        }
+    if !visited.insert(game.clone()) {
+        return;
+    }
+
+    for next_move in game.available_moves() {
+        let mut next_game = game.clone();
+        let mut next_cluster = real_cluster.clone();
+        next_game.apply(next_move);
+        next_cluster.apply(next_move);
+        assert_equivalent(&next_game, &next_cluster, visited);
     }
 }
 
@@ -124,6 +128,7 @@ fn every_move_has_the_same_effect_on_real_replicas() {
     for game in [playground(None), task_game("8"), task_game("duel")] {
         let nodes = NODES.map(|id| RealNode { replica: new_replica(id), disk: Vec::new(), last_request: None });
         let real_cluster = RealCluster { nodes };
+
         let mut visited = HashSet::new();
         assert_equivalent(&game, &real_cluster, &mut visited);
         assert!(visited.len() > 100, "only {} states", visited.len());

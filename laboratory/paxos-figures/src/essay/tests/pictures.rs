@@ -36,23 +36,23 @@ fn parse_labels(svg: &str) -> Vec<Label<'_>> {
 
 /// Returns the IDs in `text` that start with one of `prefixes`: `n` for nodes, `b` for ballots and `s` for slots.
 fn mentioned_ids<'a>(text: &'a str, prefixes: &str) -> Vec<&'a str> {
-    let words = text
-        .split(|character: char| !character.is_ascii_alphanumeric() && character != '.')
-        .map(|word| word.trim_matches('.'));
-    let without_prefix = |word: &'a str| word.strip_prefix(|character| prefixes.contains(character));
-    words
-        .filter(|word| {
-            without_prefix(word).is_some_and(|rest| rest.starts_with(|character: char| character.is_ascii_digit()))
-        })
-        .collect()
+    let is_separator = |character: char| !character.is_ascii_alphanumeric() && character != '.';
+    let is_id = |word: &&str| {
+        let number = word.strip_prefix(|character| prefixes.contains(character));
+        number.is_some_and(|number| number.starts_with(|character: char| character.is_ascii_digit()))
+    };
+
+    text.split(is_separator).map(|word| word.trim_matches('.')).filter(is_id).collect()
 }
 
 /// Returns all of an edition's pictures, including those of the incorrect repairs.
 fn all_figures(edition: Edition) -> Vec<Figure> {
-    all_screens(edition)
-        .into_iter()
-        .flat_map(|screen| screen.repairs.into_iter().filter_map(|(_, result)| result.figure).chain(screen.figure))
-        .collect()
+    let mut figures = Vec::new();
+    for screen in all_screens(edition) {
+        figures.extend(screen.repairs.into_iter().filter_map(|(_, result)| result.figure));
+        figures.extend(screen.figure);
+    }
+    figures
 }
 
 /// Returns the run that the static picture called `name` shows.
@@ -81,10 +81,8 @@ fn captions_mention_only_nodes_ballots_and_slots_in_their_picture() {
         }
 
         for caption in [&english.caption, &chinese.caption] {
-            assert!(
-                mentioned_ids(caption, "nbs").iter().all(|id| allowed_ids.contains(id)),
-                "{caption}: {picture_text}"
-            );
+            let caption_ids = mentioned_ids(caption, "nbs");
+            assert!(caption_ids.iter().all(|id| allowed_ids.contains(id)), "{caption}: {picture_text}");
         }
     }
 }
@@ -105,9 +103,12 @@ fn the_highest_ballot_argument_draws_each_vote_before_it_is_reported() {
 
             // A report consists of two labels, and the second one names the vote's ballot.
             for pair in labels.windows(2).filter(|pair| pair[0].text == report_label) {
-                reported_votes.insert((pair[1].x, mentioned_ids(pair[1].text, "b")[0].to_owned()));
+                let reported_vote = &pair[1];
+                let ballot = mentioned_ids(reported_vote.text, "b")[0];
+                reported_votes.insert((reported_vote.x, ballot.to_owned()));
             }
 
+            // A drawn vote belongs to the nearest row, whose heading is a ballot on its own.
             let ballot_labels: Vec<_> =
                 labels.iter().filter(|label| mentioned_ids(label.text, "b") == [label.text]).collect();
             let ballot_at =
@@ -158,7 +159,8 @@ fn each_accept_shows_the_ballot_of_its_proposal() {
 fn the_promise_in_the_takeover_reports_a_vote_for_each_slot() {
     for edition in [Edition::English, Edition::Chinese] {
         // The election is the third move.
-        assert_eq!(mentioned_ids(&band_texts(&picture_run("takeover", edition))[2], "s"), ["s0", "s1"]);
+        let election_text = &band_texts(&picture_run("takeover", edition))[2];
+        assert_eq!(mentioned_ids(election_text, "s"), ["s0", "s1"]);
     }
 }
 
@@ -173,7 +175,8 @@ fn the_new_leader_skips_only_the_slot_that_is_drawn_as_learned() {
         let (_, n3_card) = after_election.drawing.svg.split_once("data-target=\"n3\"").unwrap();
         let learned_rows = n3_card.split("box learned").skip(1).map(|rest| parse_labels(rest)[0].text);
         let learned_slots: Vec<_> = learned_rows.flat_map(|row| mentioned_ids(row, "s")).collect();
-        assert_eq!((learned_slots, mentioned_ids(&later_moves, "s")), (vec!["s0"], vec!["s1", "s2"]));
+        assert_eq!(learned_slots, ["s0"]);
+        assert_eq!(mentioned_ids(&later_moves, "s"), ["s1", "s2"]);
 
         let figure = all_figures(edition).into_iter().find(|figure| figure.name == "taken-over").unwrap();
         assert_eq!(mentioned_ids(&figure.caption, "s"), ["s0", "s1", "s2"]);
