@@ -52,7 +52,7 @@ pub(crate) struct Application {
     calls: Vec<Call>,
     /// For each entry in `calls`, the length of the longest response that any client had received before that call. A
     /// read that returns a shorter text is stale.
-    longest_prior_responses: Vec<usize>,
+    prior_response_lengths: Vec<usize>,
     /// For each client, the most recent call of its highest-numbered command.
     latest_calls: BTreeMap<char, LatestCall>,
 }
@@ -70,6 +70,7 @@ struct LatestCall {
 #[derive(Clone, Debug, Default)]
 struct TextState {
     text: String,
+    /// Whether the last thing appended was longer than one letter, so that a space must follow it.
     ends_with_word: bool,
     /// For each client, the number of its last executed command and the response to that command.
     last_executed: BTreeMap<char, (u64, String)>,
@@ -90,19 +91,20 @@ impl Application {
         callers: Vec<Caller>,
     ) -> Client {
         let (prefix, letter) = self.suggest_command(FIRST_CLIENT);
-        let calls = last_n(&self.calls, call_limit).iter().zip(last_n(&self.longest_prior_responses, call_limit));
+        let longest_prior_responses = last_n(&self.prior_response_lengths, call_limit);
+
+        let mut calls = last_n(&self.calls, call_limit).to_vec();
+        for (call, longest_prior) in calls.iter_mut().zip(longest_prior_responses) {
+            call.harm = self.diagnose_response(call, *longest_prior);
+        }
+
         Client {
             node: suggested_node.to_string(),
             next: prefix,
             letter,
             again: self.last_command(FIRST_CLIENT),
             read: next_read,
-            calls: calls
-                .map(|(call, longest_prior)| Call {
-                    harm: self.diagnose_response(call, *longest_prior),
-                    ..call.clone()
-                })
-                .collect(),
+            calls,
             callers,
         }
     }
@@ -122,28 +124,33 @@ impl Application {
         !self.reference_state.text.starts_with(text)
     }
 
-    /// Describes what is wrong with the response to `call`, if it is incorrect or stale.
-    fn diagnose_response(&self, call: &Call, longest_prior_response: usize) -> Option<String> {
+    /// Describes what is wrong with the response to `call`, if it is incorrect or stale. A read is stale if it returns
+    /// fewer than `prior_response_length` bytes.
+    fn diagnose_response(&self, call: &Call, prior_response_length: usize) -> Option<String> {
         let response = call.answer.as_ref()?;
         if self.is_incorrect(response) {
             return Some(format!("wrong: executing the log gives “{}”", self.reference_state.text));
         }
 
-        let missing = self.reference_state.text.get(response.len()..longest_prior_response)?;
+        let missing = self.reference_state.text.get(response.len()..prior_response_length)?;
         let is_stale = call.is_read && !missing.is_empty();
         is_stale.then(|| format!("stale: “{}” is missing", missing.trim()))
     }
 
     fn last_command(&self, client: char) -> Option<String> {
-        Some(self.calls[self.latest_calls.get(&client)?.call_index].what.clone())
+        let latest = self.latest_calls.get(&client)?;
+        Some(self.calls[latest.call_index].what.clone())
     }
 
     /// Returns the prefix of the client's next command, such as `A2:`, and a suggested letter for it to append.
     fn suggest_command(&self, client: char) -> (String, char) {
         let last_number = self.latest_calls.get(&client).map_or(0, |latest| latest.command_number);
-        // Each client starts nine letters after the previous one, so that their commands look different.
-        let offset = 9 * (client as usize - FIRST_CLIENT as usize);
-        let letter = ('x'..='z').chain('a'..'x').cycle().nth(offset + (last_number % 26) as usize).unwrap_or('x');
+
+        // Client A starts at `x`, and each further client nine letters later, so that their commands look different.
+        let mut alphabet = ('x'..='z').chain('a'..'x').cycle();
+        let client_offset = 9 * (client as usize - FIRST_CLIENT as usize);
+        let command_offset = (last_number % 26) as usize;
+        let letter = alphabet.nth(client_offset + command_offset).unwrap_or('x');
 
         (format!("{client}{}:", last_number.saturating_add(1)), letter)
     }
@@ -151,28 +158,21 @@ impl Application {
     /// Records that `request` was sent to `node` by the script command at `position`. No-ops and membership changes
     /// aren't calls to the application, so they are ignored.
     pub(crate) fn record_call(&mut self, node: NodeId, request: String, is_read: bool, position: usize) {
-        if is_read || is_command(&request) {
-            let longest_response = self.calls.iter().filter_map(|call| Some(call.answer.as_ref()?.len())).max();
-            self.longest_prior_responses.push(longest_response.unwrap_or(0));
-
-            if let Some((client, number, _)) = parse_command(&request)
-                && self.latest_calls.get(&client).is_none_or(|latest| latest.command_number <= number)
-            {
-                self.latest_calls
-                    .insert(client, LatestCall { command_number: number, call_index: self.calls.len(), node });
-            }
-
-            let node = node.to_string();
-            self.calls.push(Call {
-                what: request,
-                is_read,
-                node,
-                at: position,
-                answer: None,
-                failure: None,
-                harm: None,
-            });
+        if !is_read && !is_command(&request) {
+            return;
         }
+
+        let responses = self.calls.iter().filter_map(|call| call.answer.as_ref());
+        self.prior_response_lengths.push(responses.map(String::len).max().unwrap_or(0));
+
+        if let Some((client, command_number, _)) = parse_command(&request)
+            && self.latest_calls.get(&client).is_none_or(|latest| latest.command_number <= command_number)
+        {
+            self.latest_calls.insert(client, LatestCall { command_number, call_index: self.calls.len(), node });
+        }
+
+        let node = node.to_string();
+        self.calls.push(Call { what: request, is_read, node, at: position, answer: None, failure: None, harm: None });
     }
 
     /// Returns the calls that are still waiting for a response from `node`.
@@ -228,10 +228,10 @@ impl Application {
         ))
     }
 
-    /// Replaces the state of `node` with the result of executing all slots below `upto`.
-    pub(crate) fn install_snapshot(&mut self, node: NodeId, upto: Slot) {
+    /// Replaces the state of `node` with the result of executing all slots below `end_slot`.
+    pub(crate) fn install_snapshot(&mut self, node: NodeId, end_slot: Slot) {
         let mut state = TextState::default();
-        for (_, value) in self.delivered_values.range(..upto) {
+        for (_, value) in self.delivered_values.range(..end_slot) {
             state.execute(value);
         }
         self.node_states.insert(node, state);
@@ -260,6 +260,7 @@ impl TextState {
     /// protocol.
     fn execute(&mut self, value: &str) -> Option<&str> {
         let Some((client, number, letter)) = parse_command(value) else {
+            // A command without a number can't be recognised as a duplicate, so it is always executed.
             return is_command(value).then(|| self.append(value));
         };
 

@@ -37,7 +37,8 @@ pub(crate) struct Clock {
     running_timers: BTreeMap<(NodeId, String), RunningTimer>,
     /// For each node with unsynced records, the time when it wrote the first of them.
     unsynced_since: BTreeMap<NodeId, u32>,
-    /// The number of randomised timers set so far, which is the current index into the [`pseudo_random`] sequence.
+    /// The number of randomised timers set so far, which is the current index into the [`pseudo_random_permille`]
+    /// sequence.
     random_timer_count: u32,
     pub(crate) timeline: Timeline,
 }
@@ -82,31 +83,37 @@ impl Clock {
         let PendingWork { network, timers, unsynced_nodes } = pending;
         let now = self.now;
 
-        // Carry over the send times of the messages that are still in flight. Identical messages arrive oldest first,
-        // so if some copies have gone, the remaining ones are the newest.
-        let mut send_times: BTreeMap<Packet<String>, Vec<u32>> = BTreeMap::new();
-        for (packet, sent_at) in self.in_flight.drain(..) {
-            send_times.entry(packet).or_default().push(sent_at);
-        }
-        for copies in network.chunk_by(|one, other| one == other) {
-            let mut times = send_times.remove(&copies[0]).unwrap_or_default();
-            times.drain(..times.len().saturating_sub(copies.len()));
-            times.resize(copies.len(), now);
-            self.in_flight.extend(copies.iter().cloned().zip(times));
-        }
+        self.track_messages(&network);
 
         self.running_timers.retain(|timer, _| timers.contains(timer) && !restarted.contains(timer));
         for timer in timers {
             self.running_timers.entry(timer).or_insert_with_key(|(_, name)| {
                 self.random_timer_count += u32::from(is_randomised(name));
-                RunningTimer { set_at: now, permille: pseudo_random(self.random_timer_count) }
+                RunningTimer { set_at: now, permille: pseudo_random_permille(self.random_timer_count) }
             });
         }
 
-        self.unsynced_since = unsynced_nodes
-            .into_iter()
-            .map(|node| (node, self.unsynced_since.get(&node).copied().unwrap_or(now)))
-            .collect();
+        self.unsynced_since.retain(|node, _| unsynced_nodes.contains(node));
+        for node in unsynced_nodes {
+            self.unsynced_since.entry(node).or_insert(now);
+        }
+    }
+
+    /// Updates `in_flight` to match `network`, keeping the send times of the messages that were already there.
+    fn track_messages(&mut self, network: &[Packet<String>]) {
+        let mut send_times: BTreeMap<Packet<String>, Vec<u32>> = BTreeMap::new();
+        for (packet, sent_at) in self.in_flight.drain(..) {
+            send_times.entry(packet).or_default().push(sent_at);
+        }
+
+        // Identical messages arrive oldest first, so if some copies have gone, the remaining ones are the newest.
+        for copies in network.chunk_by(|one, other| one == other) {
+            let mut times = send_times.remove(&copies[0]).unwrap_or_default();
+            let gone_count = times.len().saturating_sub(copies.len());
+            times.drain(..gone_count);
+            times.resize(copies.len(), self.now);
+            self.in_flight.extend(copies.iter().cloned().zip(times));
+        }
     }
 
     /// Returns every scheduled event with its time. If two events have the same time, the one listed first happens
@@ -116,8 +123,10 @@ impl Clock {
             self.unsynced_since.iter().map(|(node, since)| (since + SYNC_DELAY_MS, ScheduledEvent::Sync(*node)));
         let arrivals = self.trips(timing).enumerate().map(|(index, trip)| (trip.due, ScheduledEvent::Message(index)));
         let timers = self.running_timers.iter().filter_map(move |((node, name), timer)| {
-            Some((timer.expiry(timer_range(name, timing)?), ScheduledEvent::Timer(*node, name.as_str())))
+            let range = timer_range(name, timing)?;
+            Some((timer.expiry(range), ScheduledEvent::Timer(*node, name.as_str())))
         });
+
         syncs.chain(arrivals).chain(timers)
     }
 
@@ -149,8 +158,9 @@ impl Clock {
     fn trips(&self, Timing { delay, .. }: Timing) -> impl Iterator<Item = Trip> {
         self.in_flight.iter().map(move |(Packet { from, to, .. }, sent_at)| {
             let link_seed = u32::from(from.0) * u32::from(to.0);
-            // The factor ranges from 4,500/5,000 to just under 5,500/5,000.
-            let latency = if from == to { 1 } else { (delay * (4_500 + pseudo_random(link_seed))).div_ceil(5_000) };
+            // The factor, in 5,000ths, ranges from 0.9 to just under 1.1.
+            let factor = 4_500 + pseudo_random_permille(link_seed);
+            let latency = if from == to { 1 } else { (delay * factor).div_ceil(5_000) };
             Trip { since: *sent_at, due: sent_at + latency }
         })
     }
@@ -159,14 +169,16 @@ impl Clock {
 impl RunningTimer {
     /// Returns the time when this timer fires, given the range of its possible durations.
     fn expiry(self, range: RangeInclusive<u32>) -> u32 {
-        self.set_at + range.start() + (range.end() - range.start()) * self.permille / 1_000
+        let spread = range.end() - range.start();
+        self.set_at + range.start() + spread * self.permille / 1_000
     }
 }
 
 /// Returns the range of durations for the timer called `name`, using the same rules as real nodes. Returns `None` for
 /// an application's timers, which only the student can fire.
 fn timer_range(name: &str, Timing { timeout, .. }: Timing) -> Option<RangeInclusive<u32>> {
-    let [heartbeat, timeout] = [HEARTBEAT_INTERVAL_MS, timeout].map(|millis| Duration::from_millis(millis.into()));
+    let heartbeat = Duration::from_millis(HEARTBEAT_INTERVAL_MS.into());
+    let timeout = Duration::from_millis(timeout.into());
     let timeouts = Timeouts { heartbeat, election: timeout..=2 * timeout, retry: timeout..=2 * timeout };
 
     let range = match name.trim_end_matches(char::is_numeric) {
@@ -190,7 +202,7 @@ fn is_randomised(name: &str) -> bool {
 ///
 /// The step of 617/1,000 approximates the golden ratio, which spreads the numbers evenly, so timers that are set one
 /// after another get different durations.
-const fn pseudo_random(index: u32) -> u32 {
+const fn pseudo_random_permille(index: u32) -> u32 {
     index % 1_000 * 617 % 1_000
 }
 

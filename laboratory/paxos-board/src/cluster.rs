@@ -1,5 +1,5 @@
 //! Wraps the simulator for use by a board. The [`Cluster`] trait erases the type of the processes, so that the rest of
-//! the board isn't compiled again for every protocol and mutant.
+//! the board isn't compiled again for every protocol and mutant (a protocol with a deliberate bug).
 
 use paxos_check::Checkable;
 use paxos_judge::Explanation;
@@ -17,8 +17,8 @@ use crate::{
 pub trait Playable: Scriptable + Checkable + 'static {}
 impl<P: Scriptable + Checkable + 'static> Playable for P {}
 
-/// Records what a store's clients observe. Their history reveals some bugs that don't violate any of the cluster's
-/// invariants.
+/// Records what a key-value store's clients observe. Their history reveals some bugs that don't violate any of the
+/// cluster's invariants.
 pub trait Clients<P: Playable>: Send {
     /// Called for every event in the cluster.
     fn observe(&mut self, happening: &Happening<'_, P>);
@@ -140,10 +140,13 @@ impl<P: Playable> Cluster<P::Decree> for TypedCluster<P> {
         let mut on_event = |happening: Happening<'_, P>| {
             // If a node crashes without losing any records, the votes in those records count even though it never sent
             // them.
-            if let Happening::Crashed(node, 0) = happening {
+            if let Happening::Crashed(node, lost_records) = happening
+                && lost_records == 0
+            {
                 let process = world_before.process(node);
-                let facts = world_before.waiting(node).filter_map(|outgoing| process.said(&outgoing.message));
-                for fact in facts.flat_map(|fact| if let Fact::All(facts) = fact { facts } else { vec![fact] }) {
+                let unsent_facts = world_before.waiting(node).filter_map(|outgoing| process.said(&outgoing.message));
+                let split_fact = |fact| if let Fact::All(parts) = fact { parts } else { vec![fact] };
+                for fact in unsent_facts.flat_map(split_fact) {
                     observer.observe::<P>(Happening::Fact(node, &fact), tracker);
                 }
             }
@@ -174,8 +177,10 @@ impl<P: Playable> Cluster<P::Decree> for TypedCluster<P> {
 
         let replayed = script.replay_judged(self.world.clone(), invariants, &mut on_event);
         let replayed = replayed.map_err(|error| error.what)?;
+
         self.world = replayed.world;
-        Ok((replayed.text, replayed.violated.iter().map(|(invariant, _)| *invariant).collect()))
+        let violated = replayed.violated.iter().map(|(invariant, _)| *invariant).collect();
+        Ok((replayed.text, violated))
     }
 
     fn setting(&self) -> &Setting {
@@ -187,24 +192,26 @@ impl<P: Playable> Cluster<P::Decree> for TypedCluster<P> {
     }
 
     fn has_no_requests(&self) -> bool {
+        // `wanted` lists the requested values, plus the `unasked` ones that need no request, such as a no-op.
         self.world.history().wanted().len() == P::unasked().len()
     }
 
     fn obstacle(&self, choice: &UntypedChoice) -> Option<String> {
-        self.world.obstacle(&match *choice {
+        let typed_choice = match *choice {
             Choice::Deliver(index) => Choice::Deliver(index),
             Choice::Duplicate(index) => Choice::Duplicate(index),
             Choice::Drop(index) => Choice::Drop(index),
             Choice::Sync(id) => Choice::Sync(id),
             Choice::Crash(id) => Choice::Crash(id),
-            Choice::CrashKeeping(id, kept) => Choice::CrashKeeping(id, kept),
+            Choice::CrashKeeping(id, kept_records) => Choice::CrashKeeping(id, kept_records),
             Choice::Restart(id) => Choice::Restart(id),
             Choice::Lose(id) => Choice::Lose(id),
             Choice::Cut(from, to) => Choice::Cut(from, to),
             Choice::Heal(from, to) => Choice::Heal(from, to),
-            Choice::Fire(id, timer) => Choice::Fire(id, self.world.timers(id)[timer]),
+            Choice::Fire(id, timer_index) => Choice::Fire(id, self.world.timers(id)[timer_index]),
             Choice::Request(_, never) => match never {},
-        })
+        };
+        self.world.obstacle(&typed_choice)
     }
 
     fn network(&self) -> Vec<(Packet<String>, Phase)> {
@@ -248,7 +255,8 @@ impl<P: Playable> Cluster<P::Decree> for TypedCluster<P> {
     }
 
     fn application_text(&self, id: NodeId) -> Option<String> {
-        Some((self.execution_hooks.as_ref()?.text)(self.world.process(id)))
+        let hooks = self.execution_hooks.as_ref()?;
+        Some((hooks.text)(self.world.process(id)))
     }
 
     fn has_clients(&self) -> bool {

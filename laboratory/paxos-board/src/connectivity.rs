@@ -29,6 +29,7 @@ impl Connectivity {
     /// A network that isn't partitioned has a single side.
     pub(crate) fn sides(&self) -> Vec<NodeSet> {
         let mut sides: Vec<NodeSet> = Vec::new();
+        // Add the nodes one at a time. Each node merges all the sides that it has a working link with.
         for node in self.nodes {
             let is_linked =
                 |side: &NodeSet| side.iter().any(|other| self.link_works(node, other) || self.link_works(other, node));
@@ -105,9 +106,10 @@ impl Connectivity {
             }
         });
 
+        let qualifier = if working_nodes == nodes { "" } else { " working" };
         Side {
             nodes: node_names(nodes),
-            count: self.describe_count(working_nodes) + if working_nodes == nodes { "" } else { " working" },
+            count: self.describe_count(working_nodes) + qualifier,
             has_quorum: self.quorums.is_some() && (has_working_leader || self.is_quorum(working_nodes)),
             verdict,
         }

@@ -35,9 +35,10 @@ enum Question {
     Quiet { script: String, held: Vec<String>, window: WindowId },
     /// Advances the clock.
     Tick { tick: Tick, window: WindowId },
-    /// Converts `script` into a golden test.
+    /// Converts `script` into a golden test, which lists the expected effects below each command.
     Test { script: String },
-    /// Searches for a run of at most `depth` steps that violates an invariant.
+    /// Searches for a run of at most `depth` steps that violates an invariant. `mutant` names a version of the protocol
+    /// with a deliberate bug.
     Search { protocol: String, mutant: Option<String>, depth: usize },
 }
 
@@ -61,12 +62,11 @@ impl Engine {
                     .into_iter()
                     .map(|(name, about)| json!({ "name": name, "about": about }))
                     .collect();
-                to_json(
-                    &json!({ "script": self.initial_script, "protocols": protocols, "rules": (self.offer.rules)() }),
-                )
+                let rules = (self.offer.rules)();
+                to_json(&json!({ "script": self.initial_script, "protocols": protocols, "rules": rules }))
             }
-            Question::Show { script, at, held, window } => {
-                to_json(&self.with_replay(window, |replay| replay.show(&script, at, &held))?)
+            Question::Show { script, at: position, held, window } => {
+                to_json(&self.with_replay(window, |replay| replay.show(&script, position, &held))?)
             }
             Question::Finish { script, held, window } => {
                 to_json(&self.with_replay(window, |replay| replay.finish(&script, &held))?)

@@ -9,7 +9,7 @@ use paxos_sim::{History, Invariant};
 
 use crate::{
     Chosen, Evidence, Question,
-    observer::{Decision, Decree, Observer, Votes},
+    observer::{Decision, Decree, Observer, Proposal, Votes},
     phrases::{join_list, list_nodes, node_names},
 };
 
@@ -41,17 +41,18 @@ pub(crate) fn describe_invariant(invariant: Invariant, has_slots: bool, promises
 /// Returns the last `limit` chosen values, each with the votes that chose it. A value appears once for each ballot in
 /// which it was chosen.
 pub(crate) fn chosen_values<V: Decree>(observer: &Observer<V>, limit: usize) -> Vec<Chosen> {
-    let omitted = observer.decisions().count().saturating_sub(limit);
-    observer.decisions().skip(omitted).map(|decision| decision_view(observer, decision)).collect()
+    let omitted_count = observer.decisions().count().saturating_sub(limit);
+    observer.decisions().skip(omitted_count).map(|decision| decision_view(observer, &decision)).collect()
 }
 
-fn decision_view<V: Decree>(observer: &Observer<V>, ((slot, ballot, value), voters, since): Decision<'_, V>) -> Chosen {
+fn decision_view<V: Decree>(observer: &Observer<V>, decision: &Decision<'_, V>) -> Chosen {
+    let Proposal { slot, ballot, value } = decision.proposal;
     Chosen {
         slot: observer.kind.has_slots().then(|| observer.voters.name(*slot)),
         value: value.to_string(),
         ballot: observer.kind.format_ballot(*ballot),
-        voters: node_names(voters),
-        since,
+        voters: node_names(decision.voters),
+        since: decision.position,
     }
 }
 
@@ -59,7 +60,7 @@ fn decision_view<V: Decree>(observer: &Observer<V>, ((slot, ballot, value), vote
 /// value and slot of the newest vote.
 pub(crate) fn chosen_question<V: Decree>(observer: &Observer<V>, chosen: &[Chosen]) -> Question {
     let general_text = "Is a value chosen now?".to_owned();
-    let Some(newest_vote @ ((newest_slot, ..), ..)) = observer.newest_vote() else {
+    let Some(newest_vote) = observer.newest_vote() else {
         return Question {
             text: general_text,
             is_so: false,
@@ -70,13 +71,13 @@ pub(crate) fn chosen_question<V: Decree>(observer: &Observer<V>, chosen: &[Chose
     };
 
     // Find the chosen values that the question is about. Without slots, that is all of them.
-    let Chosen { slot, value, ballot, voters, .. } = decision_view(observer, newest_vote);
+    let Chosen { slot, value, ballot, voters, .. } = decision_view(observer, &newest_vote);
     let is_relevant = |entry: &&Chosen| slot.is_none() || (entry.slot == slot && entry.value == value);
-    let mut relevant: Vec<&Chosen> = chosen.iter().filter(is_relevant).collect();
-    relevant.dedup_by_key(|entry| &entry.value);
+    let mut relevant_values: Vec<&Chosen> = chosen.iter().filter(is_relevant).collect();
+    relevant_values.dedup_by_key(|entry| &entry.value);
 
-    let explanation = if !relevant.is_empty() {
-        let sentences = relevant
+    let explanation = if !relevant_values.is_empty() {
+        let sentences = relevant_values
             .iter()
             .map(|entry| format!("{} voted for {} in {}.", join_list(&entry.voters, "and"), entry.value, entry.ballot));
         format!("{} That is a quorum.", sentences.collect::<Vec<_>>().join(" "))
@@ -87,19 +88,20 @@ pub(crate) fn chosen_question<V: Decree>(observer: &Observer<V>, chosen: &[Chose
     };
 
     // The question isn't worth asking about a chosen slot once some node knows the answer.
-    let is_learned = observer
-        .nodes
-        .values()
+    let newest_slot = &newest_vote.proposal.slot;
+    let mut histories = observer.nodes.values();
+    let is_learned = histories
         .any(|node| node.learned.contains_key(newest_slot) || node.learned_before_crash.contains_key(newest_slot));
     let leader_has_quorum =
         observer.narrator.as_ref().is_some_and(|narrator| narrator.slots_with_quorum.contains(newest_slot));
-    let since = chosen.iter().filter(is_relevant).map(|entry| entry.since).min();
+    let is_answer_known = is_learned || leader_has_quorum;
 
+    let chosen_position = chosen.iter().filter(is_relevant).map(|entry| entry.since).min();
     Question {
         text: slot.as_ref().map_or(general_text, |slot| format!("Is {value} chosen in {slot} now?")),
-        is_so: !relevant.is_empty(),
-        is_open: slot.is_none() || since.is_none() || !(is_learned || leader_has_quorum),
-        since,
+        is_so: !relevant_values.is_empty(),
+        is_open: slot.is_none() || chosen_position.is_none() || !is_answer_known,
+        since: chosen_position,
         why: explanation + &observer.describe_voters(*newest_slot),
     }
 }
@@ -111,59 +113,53 @@ pub(crate) fn violation_evidence<V: Decree>(
     observer: &Observer<V>,
 ) -> [Evidence; 2] {
     let violators = invariant.violators(history);
-    let culprits = list_nodes(violators);
+    let violator_names = list_nodes(violators);
     let fact = |text: String| observer.evidence(violators, text);
 
-    let facts =
-        match invariant {
-            Invariant::Agreement => find_two_chosen_values(observer).or_else(|| {
-                let conflicting = history.learned().windows(2).find_map(|pair| match pair {
-                    [first @ (slot, _), second @ (next_slot, _)] if slot == next_slot => Some([first, second]),
-                    _ => None,
-                })?;
-                Some(conflicting.map(|(slot, value)| {
-                    fact(format!("A node has committed {} as {value}.", observer.voters.name(*slot)))
-                }))
-            }),
-            Invariant::Visibility => history.unordered().map(|[one, other]| {
-                let [one, other] = [one, other].map(|slot| observer.voters.name(slot));
-                [(&one, &other), (&other, &one)]
-                    .map(|(one, other)| fact(format!("{one} is committed and doesn't depend on {other}.")))
-            }),
-            Invariant::SameOrder => history.two_answers().map(|(slot, results)| {
-                results.map(|result| {
-                    fact(format!("A node has executed {} with the result {result}.", observer.voters.name(slot)))
-                })
-            }),
-            Invariant::Validity => find_unrequested_value(history, observer),
-            Invariant::OnlyChosenIsLearned => observer.premature_learning.clone(),
-            Invariant::OneValuePerBallot => find_two_values_in_ballot(observer),
-            Invariant::ChosenStaysChosen => find_proposal_against_chosen(observer),
-            Invariant::PromisesOnlyGrow => observer.ballot_regression.clone(),
-            Invariant::DurableBeforeVote
-                if matches!(change_just_voted_for(observer, violators), Some(Change::Settle(_))) =>
-            {
-                Some([
-                    fact(format!("{culprits} voted to let the old voters shut down.")),
-                    fact(format!("Some chosen values from the old voters' slots are not on disk at {culprits}.")),
-                ])
-            }
-            Invariant::DurableBeforeVote => {
-                let sent = fact(format!("{culprits} made a promise or cast a vote."));
-                let at = observer.last_commitment_position(violators).unwrap_or(sent.at);
-                Some([Evidence { at, ..sent }, fact(format!("That promise or vote is not on disk at {culprits}."))])
-            }
-            Invariant::LogsArePrefixes => Some([
-                fact(format!("{culprits} delivered a slot to the application.")),
-                fact(format!("An earlier slot had not been delivered at {culprits}.")),
-            ]),
-            Invariant::FreshReads => {
-                let known_value = violators.iter().find_map(|node| observer.nodes[&node].learned_before_read.clone());
-                known_value.map(|learned| {
-                    [learned, fact(format!("Later, {culprits} received a read and responded without that value."))]
-                })
-            }
-        };
+    let facts = match invariant {
+        Invariant::Agreement => {
+            find_two_chosen_values(observer).or_else(|| find_two_learned_values(history, observer, violators))
+        }
+        Invariant::Visibility => history.unordered().map(|[one, other]| {
+            let [one, other] = [one, other].map(|slot| observer.voters.name(slot));
+            [(&one, &other), (&other, &one)]
+                .map(|(one, other)| fact(format!("{one} is committed and doesn't depend on {other}.")))
+        }),
+        Invariant::SameOrder => history.two_answers().map(|(slot, results)| {
+            results.map(|result| {
+                fact(format!("A node has executed {} with the result {result}.", observer.voters.name(slot)))
+            })
+        }),
+        Invariant::Validity => find_unrequested_value(history, observer),
+        Invariant::OnlyChosenIsLearned => observer.premature_learning.clone(),
+        Invariant::OneValuePerBallot => find_two_values_in_ballot(observer),
+        Invariant::ChosenStaysChosen => find_proposal_against_chosen(observer),
+        Invariant::PromisesOnlyGrow => observer.ballot_regression.clone(),
+        Invariant::DurableBeforeVote
+            if matches!(change_just_voted_for(observer, violators), Some(Change::Settle(_))) =>
+        {
+            Some([
+                fact(format!("{violator_names} voted to let the old voters shut down.")),
+                fact(format!("Some chosen values from the old voters' slots are not on disk at {violator_names}.")),
+            ])
+        }
+        Invariant::DurableBeforeVote => {
+            let commitment = fact(format!("{violator_names} made a promise or cast a vote."));
+            let position = observer.last_commitment_position(violators).unwrap_or(commitment.at);
+            let not_durable = fact(format!("That promise or vote is not on disk at {violator_names}."));
+            Some([Evidence { at: position, ..commitment }, not_durable])
+        }
+        Invariant::LogsArePrefixes => Some([
+            fact(format!("{violator_names} delivered a slot to the application.")),
+            fact(format!("An earlier slot had not been delivered at {violator_names}.")),
+        ]),
+        Invariant::FreshReads => {
+            let known_value = violators.iter().find_map(|node| observer.nodes[&node].learned_before_read.clone());
+            known_value.map(|learned| {
+                [learned, fact(format!("Later, {violator_names} received a read and responded without that value."))]
+            })
+        }
+    };
 
     let fallback = ["This step violated the invariant.", "See the diagram of the run."];
     facts.unwrap_or_else(|| fallback.map(|text| fact(text.to_owned())))
@@ -173,25 +169,21 @@ pub(crate) fn violation_evidence<V: Decree>(
 fn change_just_voted_for<V: Decree>(observer: &Observer<V>, nodes: NodeSet) -> Option<Change> {
     let is_relevant =
         |votes: &Votes| votes.last_vote_position == observer.position && !votes.voters.intersection(nodes).is_empty();
-    observer
-        .votes
-        .iter()
-        .filter(|(_, votes)| is_relevant(votes))
-        .find_map(|((.., value), _)| value.to_string().parse().ok())
+    let relevant_votes = observer.votes.iter().filter(|(_, votes)| is_relevant(votes));
+    relevant_votes.map(|(proposal, _)| proposal.value.to_string()).find_map(|value| value.parse().ok())
 }
 
 /// Returns the evidence for a linearizability violation: what the earlier responses imply, and the response that
 /// contradicts them.
 pub(crate) fn linearizability_evidence<V: Decree>(explanation: &Explanation, observer: &Observer<V>) -> [Evidence; 2] {
     let value = explanation.value.as_ref().map_or_else(|| "no value".to_owned(), |value| format!("the value {value}"));
-    [
-        format!("Given all earlier responses, the key {} must have {value}.", explanation.key),
-        format!(
-            "Request {} nevertheless received this response: {}.",
-            explanation.misfit.client, explanation.misfit.action
-        ),
-    ]
-    .map(|text| observer.evidence(NodeSet::EMPTY, text))
+    let expectation = format!("Given all earlier responses, the key {} must have {value}.", explanation.key);
+
+    let operation = &explanation.misfit;
+    let contradiction =
+        format!("Request {} nevertheless received this response: {}.", operation.client, operation.action);
+
+    [expectation, contradiction].map(|text| observer.evidence(NodeSet::EMPTY, text))
 }
 
 /// Finds two different values that are chosen in the same slot.
@@ -199,37 +191,56 @@ pub(crate) fn find_two_chosen_values<V: Decree>(observer: &Observer<V>) -> Optio
     // The decisions are sorted by slot, so if a slot has two different values, some adjacent pair differs.
     let mut neighbours = observer.decisions().zip(observer.decisions().skip(1));
     let (first, second) = neighbours.find(|(first, second)| {
-        let ((slot, _, value), ..) = first;
-        let ((next_slot, _, next_value), ..) = second;
-        slot == next_slot && value != next_value
+        first.proposal.slot == second.proposal.slot && first.proposal.value != second.proposal.value
     })?;
-    Some([observer.chosen_evidence(first), observer.chosen_evidence(second)])
+    Some([observer.chosen_evidence(&first), observer.chosen_evidence(&second)])
+}
+
+/// Finds two values that nodes have learned in the same slot, and attributes the evidence to `violators`.
+fn find_two_learned_values<V: Decree>(
+    history: &History<V>,
+    observer: &Observer<V>,
+    violators: NodeSet,
+) -> Option<[Evidence; 2]> {
+    let conflicting = history.learned().windows(2).find_map(|pair| match pair {
+        [first @ (slot, _), second @ (next_slot, _)] if slot == next_slot => Some([first, second]),
+        _ => None,
+    })?;
+
+    Some(conflicting.map(|(slot, value)| {
+        let text = format!("A node has committed {} as {value}.", observer.voters.name(*slot));
+        observer.evidence(violators, text)
+    }))
 }
 
 /// Finds a chosen value that no client proposed.
 fn find_unrequested_value<V: Decree>(history: &History<V>, observer: &Observer<V>) -> Option<[Evidence; 2]> {
-    let decision = observer.decisions().find(|((.., value), ..)| !history.wanted().contains(value))?;
-    let ((.., value), ..) = decision;
+    let requested_values = history.wanted();
+    let decision = observer.decisions().find(|decision| !requested_values.contains(&decision.proposal.value))?;
+
+    let value = &decision.proposal.value;
     let unrequested = observer.evidence(NodeSet::EMPTY, format!("No client has proposed {value}."));
-    Some([observer.chosen_evidence(decision), unrequested])
+    Some([observer.chosen_evidence(&decision), unrequested])
 }
 
 /// Finds two different values that were proposed or voted for in the same slot and ballot. Fast Paxos's fast ballot is
 /// exempt, because it allows several values.
 fn find_two_values_in_ballot<V: Decree>(observer: &Observer<V>) -> Option<[Evidence; 2]> {
-    let proposals =
-        observer.proposals.iter().map(|(proposal, origin)| (proposal, observer.proposal_evidence(proposal, *origin)));
-    let votes =
-        observer.votes.iter().map(|(proposal @ (_, ballot, value), Votes { voters, last_vote_position, .. })| {
-            let text =
-                format!("{} voted for {value} in {}.", list_nodes(*voters), observer.kind.format_ballot(*ballot));
-            (proposal, Evidence { at: *last_vote_position, ..observer.evidence(*voters, text) })
-        });
-    let facts: Vec<_> = proposals.chain(votes).filter(|((_, ballot, _), _)| *ballot != Ballot::FAST).collect();
+    let mut facts = Vec::new();
+    for (proposal, origin) in &observer.proposals {
+        facts.push((proposal, observer.proposal_evidence(proposal, *origin)));
+    }
+    for (proposal, Votes { voters, last_vote_position, .. }) in &observer.votes {
+        let value = &proposal.value;
+        let ballot = observer.kind.format_ballot(proposal.ballot);
+        let text = format!("{} voted for {value} in {ballot}.", list_nodes(*voters));
+        facts.push((proposal, Evidence { at: *last_vote_position, ..observer.evidence(*voters, text) }));
+    }
+    facts.retain(|(proposal, _)| proposal.ballot != Ballot::FAST);
 
-    facts.iter().find_map(|((slot, ballot, value), evidence)| {
-        let (_, conflicting) = facts.iter().find(|((other_slot, other_ballot, other_value), _)| {
-            other_slot == slot && other_ballot == ballot && other_value != value
+    facts.iter().find_map(|(proposal, evidence)| {
+        let (_, conflicting) = facts.iter().find(|(other, _)| {
+            other.slot == proposal.slot && other.ballot == proposal.ballot && other.value != proposal.value
         })?;
         Some([evidence.clone(), conflicting.clone()])
     })
@@ -238,10 +249,10 @@ fn find_two_values_in_ballot<V: Decree>(observer: &Observer<V>) -> Option<[Evide
 /// Finds a chosen value, and a different value that was proposed for the same slot in a higher ballot.
 fn find_proposal_against_chosen<V: Decree>(observer: &Observer<V>) -> Option<[Evidence; 2]> {
     observer.decisions().find_map(|decision| {
-        let ((chosen_slot, chosen_ballot, chosen_value), ..) = decision;
-        let (proposal, origin) = observer.proposals.iter().find(|((slot, ballot, value), _)| {
-            slot == chosen_slot && ballot > chosen_ballot && value != chosen_value
+        let chosen = decision.proposal;
+        let (proposal, origin) = observer.proposals.iter().find(|(proposal, _)| {
+            proposal.slot == chosen.slot && proposal.ballot > chosen.ballot && proposal.value != chosen.value
         })?;
-        Some([observer.chosen_evidence(decision), observer.proposal_evidence(proposal, *origin)])
+        Some([observer.chosen_evidence(&decision), observer.proposal_evidence(proposal, *origin)])
     })
 }

@@ -38,8 +38,7 @@ pub struct Game<V: Decree> {
     votes_reveal_chosen: bool,
     /// Whether the page offers membership changes, which the script enables with the `members` option.
     offers_membership_changes: bool,
-    /// The name, description and request of the button added by [`with_button`](Self::with_button).
-    extra_button: Option<(&'static str, &'static str, String)>,
+    extra_button: Option<ExtraButton>,
     cluster: Box<dyn Cluster<V>>,
     observer: Observer<V>,
     /// The effects of the last command.
@@ -49,6 +48,14 @@ pub struct Game<V: Decree> {
     violations: Vec<Violation>,
     /// The clock, or `None` until a command has a timestamp.
     clock: Option<Clock>,
+}
+
+/// A request button that was added by [`Game::with_button`].
+#[derive(Clone)]
+struct ExtraButton {
+    name: &'static str,
+    description: &'static str,
+    arguments: String,
 }
 
 /// A violated invariant.
@@ -78,11 +85,13 @@ impl<V: Decree> Game<V> {
         let voters = SlotVoters::of(&world);
         let protocol = header.protocol.clone();
         let diagram = SpaceTime::with_voters(world.setting().quorums.members(), voters.clone(), kind.has_slots());
+
         let mut observer = Observer::new(world.setting(), voters, kind, P::HAS_OWNERS, P::PROMISES_EACH_SLOT);
         if let Some(narrator) = &mut observer.narrator {
             narrator.nodes_execute = execution_hooks.is_some();
             narrator.has_leases = header.options.get("leases").is_some_and(|leases| *leases != 0);
         }
+
         let offers_membership_changes = header.options.contains_key("members");
 
         // `apply` runs each command as a separate script with this header. The `expect` line has to go, because most
@@ -142,21 +151,7 @@ impl<V: Decree> Board for Game<V> {
         self.effects = effect_lines.filter(|line| !is_old_violation(line)).map(|line| line.trim().to_owned()).collect();
         self.diagram_heights.push(self.cluster.diagram_height());
 
-        for invariant in violated {
-            self.record_violation(invariant.name(), |game| {
-                violation_evidence(game.cluster.history(), invariant, &game.observer)
-            });
-        }
-        // Check agreement against the observer's votes too. A vote counts as soon as it is on disk, even if the node
-        // crashes before sending it.
-        if self.checked_invariants.contains(&Invariant::Agreement)
-            && let Some(facts) = find_two_chosen_values(&self.observer)
-        {
-            self.record_violation(Invariant::Agreement.name(), |_| facts.clone());
-        }
-        if let Some(explanation) = self.cluster.linearizability_violation() {
-            self.record_violation(LINEARIZABLE, |game| linearizability_evidence(&explanation, &game.observer));
-        }
+        self.record_violations(violated);
 
         if let Some(clock) = self.clock.take().or(new_clock) {
             self.update_clock(clock, command);
@@ -167,8 +162,10 @@ impl<V: Decree> Board for Game<V> {
     fn view(&self) -> View {
         let chosen = self.votes_reveal_chosen.then(|| chosen_values(&self.observer, usize::MAX));
         let violated: Vec<&str> = self.violations.iter().map(|violation| violation.name).collect();
+
         // A running clock soon produces more steps than a student can read, and the browser would be slow to draw them.
         let is_long = self.clock.is_some() && self.position() > MAX_DIAGRAM_COMMANDS;
+        let limit = if is_long { 4 * MAX_GLANCE_SLOTS } else { usize::MAX };
 
         View {
             question: chosen.as_ref().map(|chosen| chosen_question(&self.observer, chosen)),
@@ -177,7 +174,7 @@ impl<V: Decree> Board for Game<V> {
             time: self.clock.as_ref().map(Clock::view),
             drawing: if is_long { String::new() } else { self.cluster.diagram(&violated) },
             ends: self.diagram_heights.clone(),
-            ..self.current_view(if is_long { 4 * MAX_GLANCE_SLOTS } else { usize::MAX })
+            ..self.current_view(limit)
         }
     }
 
@@ -206,18 +203,25 @@ impl<V: Decree> Board for Game<V> {
     }
 
     fn guide(&self, upcoming: Option<&str>, held: &[String]) -> Guide {
-        let step =
-            |command: &str, at| Step { command: self.normalise_command(command), text: "Next step".to_owned(), at };
+        let step = |command: &str, time| Step {
+            command: self.normalise_command(command),
+            text: "Next step".to_owned(),
+            at: time,
+        };
         let next = match (upcoming, &self.clock) {
             (Some(command), _) => Some(step(without_timestamp(command), None)),
-            (None, Some(clock)) => self
-                .next_timed_command(clock.timing, held)
-                .map(|(command, timestamp)| step(&command, Some(timestamp.time))),
-            (None, None) => {
-                self.next_pending(held).map(|command| step(&command, None)).or_else(|| self.suggested_request())
+            (None, Some(clock)) => {
+                let timed_command = self.next_timed_command(clock.timing, held);
+                timed_command.map(|(command, timestamp)| step(&command, Some(timestamp.time)))
             }
+            (None, None) => match self.next_pending(held) {
+                Some(command) => Some(step(&command, None)),
+                None => self.suggested_request(),
+            },
         };
-        Guide { hint: self.hint(next.as_ref().map(|next| next.command.as_str()), held), next }
+
+        let hint = self.hint(next.as_ref().map(|next| next.command.as_str()), held);
+        Guide { next, hint }
     }
 
     fn clone_box(&self) -> Box<dyn Board> {
@@ -237,6 +241,7 @@ impl<V: Decree> Game<V> {
         // If the acceptors can change, the votes don't reveal what is chosen, so don't describe the quorums either.
         let quorum_note =
             if self.votes_reveal_chosen { format!(". {}", self.describe_quorums()) } else { String::new() };
+
         View {
             protocol: self.protocol.clone(),
             about: self.kind.description() + &quorum_note,
@@ -271,6 +276,7 @@ impl<V: Decree> Game<V> {
         let slot_prefix = |slot: &Slot| {
             if self.kind.has_slots() { format!("{}: ", self.observer.voters.name(*slot)) } else { String::new() }
         };
+
         let promised = memory.promised.iter().map(|ballot| self.kind.format_ballot(*ballot));
         let promises =
             memory.promises.iter().map(|(slot, ballot)| slot_prefix(slot) + &self.kind.format_ballot(*ballot));
@@ -286,51 +292,79 @@ impl<V: Decree> Game<V> {
         let accepted = last_n(&memory.votes, limit).iter().map(|(slot, vote)| {
             format!("{}{} in {}{suffix}", slot_prefix(slot), vote.value, self.kind.format_ballot(vote.ballot))
         });
-        let snapshot = history.snapshot_end.iter().map(|upto| format!("below {upto}: a snapshot"));
+        let snapshot = history.snapshot_end.iter().map(|end_slot| format!("below {end_slot}: a snapshot"));
         let learned = history.learned.iter().rev().take(limit).rev().map(|(slot, value)| slot_prefix(slot) + value);
 
-        let action = |verb: &str, choice| self.action(format!("{verb} {id}"), &choice);
-        let actions = if self.cluster.is_up(id) {
-            let timers = self.cluster.timers(id).into_iter().enumerate();
-            let fire_actions =
-                timers.map(|(index, timer)| self.action(format!("fire {id} {timer}"), &Choice::Fire(id, index)));
-            // A write can reach the disk before the sync returns, so also offer a crash that keeps the unsynced
-            // records.
-            let count = self.cluster.unsynced_count(id);
-            let crash_keeping = self.action(format!("crash {id} keeping {count}"), &Choice::CrashKeeping(id, count));
-            let basic_actions = [action("sync", Choice::Sync(id)), action("crash", Choice::Crash(id))];
-            basic_actions.into_iter().chain((count > 0).then_some(crash_keeping)).chain(fire_actions).collect()
-        } else {
-            vec![action("restart", Choice::Restart(id)), action("lose", Choice::Lose(id))]
-        };
-
+        let narrator = self.observer.narrator.as_ref();
+        let leader_ballot = self.cluster.leader_ballot(id);
         let text = self.application_text(id);
+        let is_text_wrong =
+            narrator.zip(text.as_ref()).is_some_and(|(narrator, text)| narrator.application.is_incorrect(text));
+
         Member {
             name: id.to_string(),
             up: self.cluster.is_up(id),
-            leads: self.cluster.leader_ballot(id).map(|ballot| self.kind.format_ballot(ballot)),
-            is_taking_over: self.cluster.leader_ballot(id).is_some()
-                && self.observer.narrator.as_ref().is_some_and(|narrator| !narrator.is_serving(id)),
-            is_text_wrong: self
-                .observer
-                .narrator
-                .iter()
-                .zip(&text)
-                .any(|(narrator, text)| narrator.application.is_incorrect(text)),
+            leads: leader_ballot.map(|ballot| self.kind.format_ballot(ballot)),
+            is_taking_over: leader_ballot.is_some() && narrator.is_some_and(|narrator| !narrator.is_serving(id)),
+            is_text_wrong,
             text,
             role: self.role(id),
             promised: promised.chain(promises).chain(old_promises.map(str::to_owned)).collect(),
             accepted: accepted.chain(old_votes.map(str::to_owned)).collect(),
             learned: snapshot.chain(learned).collect(),
             disk: last_n(&history.disk, limit).to_vec(),
-            waiting: self
-                .cluster
-                .awaiting_sync(id)
-                .iter()
-                .map(|outgoing| format!("{} → {}", display_text(&outgoing.message), node_names(outgoing.to).join(" ")))
-                .collect(),
+            waiting: self.describe_unsent_messages(id),
             requests: self.requests(id),
-            actions,
+            actions: self.node_actions(id),
+        }
+    }
+
+    /// Returns the commands that the page offers for a node, other than requests.
+    fn node_actions(&self, id: NodeId) -> Vec<Action> {
+        let action = |verb: &str, choice| self.action(format!("{verb} {id}"), &choice);
+        if !self.cluster.is_up(id) {
+            return vec![action("restart", Choice::Restart(id)), action("lose", Choice::Lose(id))];
+        }
+
+        let mut actions = vec![action("sync", Choice::Sync(id)), action("crash", Choice::Crash(id))];
+
+        // A write can reach the disk before the sync returns, so also offer a crash that keeps the unsynced records.
+        let count = self.cluster.unsynced_count(id);
+        if count > 0 {
+            actions.push(self.action(format!("crash {id} keeping {count}"), &Choice::CrashKeeping(id, count)));
+        }
+
+        for (index, timer) in self.cluster.timers(id).iter().enumerate() {
+            actions.push(self.action(format!("fire {id} {timer}"), &Choice::Fire(id, index)));
+        }
+        actions
+    }
+
+    fn describe_unsent_messages(&self, id: NodeId) -> Vec<String> {
+        let unsent = self.cluster.awaiting_sync(id).into_iter();
+        unsent
+            .map(|outgoing| format!("{} → {}", display_text(&outgoing.message), node_names(outgoing.to).join(" ")))
+            .collect()
+    }
+
+    /// Records the `violated` invariants that the simulator reported, and any violations that only the board detects.
+    fn record_violations(&mut self, violated: Vec<Invariant>) {
+        for invariant in violated {
+            self.record_violation(invariant.name(), |game| {
+                violation_evidence(game.cluster.history(), invariant, &game.observer)
+            });
+        }
+
+        // Check agreement against the observer's votes too. A vote counts as soon as it is on disk, even if the node
+        // crashes before sending it.
+        if self.checked_invariants.contains(&Invariant::Agreement)
+            && let Some(facts) = find_two_chosen_values(&self.observer)
+        {
+            self.record_violation(Invariant::Agreement.name(), |_| facts.clone());
+        }
+
+        if let Some(explanation) = self.cluster.linearizability_violation() {
+            self.record_violation(LINEARIZABLE, |game| linearizability_evidence(&explanation, &game.observer));
         }
     }
 

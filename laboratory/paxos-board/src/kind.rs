@@ -57,12 +57,14 @@ impl Kind {
 
     /// Returns the value that the page suggests for `node` to propose.
     pub(crate) fn suggested_value(&self, node: NodeId) -> &'static str {
-        // Node IDs start at 1.
-        self.values[(usize::from(node.0) + MAX_NODES - 1) % MAX_NODES]
+        // Node IDs start at 1, and the values repeat after `MAX_NODES` nodes.
+        let NodeId(id) = node;
+        self.values[(usize::from(id) + MAX_NODES - 1) % MAX_NODES]
     }
 
     pub(crate) fn description(&self) -> String {
-        format!("{}{}", self.about, if self.is_store { ", with a key-value store on top" } else { "" })
+        let store_note = if self.is_store { ", with a key-value store on top" } else { "" };
+        format!("{}{store_note}", self.about)
     }
 
     /// Returns the hint that the page shows before the first command.
@@ -109,11 +111,13 @@ pub(crate) fn describe_quorum_sizes(quorums: &Quorums) -> String {
         return format!("{} nodes, with these quorums: {quorums}", members.len());
     }
 
+    // The remaining rules depend only on the number of nodes, so it is enough to try the first `count` members.
     let min_size = |is_quorum: &dyn Fn(NodeSet) -> bool| {
         (1..=members.len()).find(|count| is_quorum(members.iter().take(*count).collect()))
     };
     let sizes = [min_size(&|nodes| quorums.is_phase1(nodes)), min_size(&|nodes| quorums.is_phase2(nodes))];
     let [phase1_size, phase2_size] = sizes.map(|count| count.expect("all members together should form a quorum"));
+
     let fast_size = min_size(&|nodes| quorums.is_fast(nodes)).filter(|size| *size != phase2_size);
     let fast_note = fast_size.map_or_else(String::new, |size| format!(", but the fast ballot b0.0 requires {size}"));
 

@@ -59,8 +59,8 @@ pub(crate) struct Narrator {
 struct Incarnation {
     /// The votes reported in the promises that the node has received, by promised ballot and slot.
     reported_votes: BTreeMap<(Ballot, Slot), BTreeSet<ReportedVote>>,
-    /// The node's proposals in its latest ballot, each with the nodes whose votes have arrived.
-    proposals: BTreeMap<Slot, (Vote<String>, NodeSet)>,
+    /// The node's proposals in its latest ballot.
+    proposals: BTreeMap<Slot, TrackedProposal>,
     /// The slot after the highest one that the node has delivered.
     next_to_deliver: u64,
     /// Whether the node has notified its application that it is the leader.
@@ -72,8 +72,20 @@ struct Incarnation {
     last_heartbeat: Option<(Ballot, u64)>,
 }
 
-/// The ballot and value of a vote, and the node that reported it in a promise.
-type ReportedVote = (Ballot, String, NodeId);
+#[derive(Clone)]
+struct TrackedProposal {
+    vote: Vote<String>,
+    /// The nodes whose votes have reached the proposer.
+    supporters: NodeSet,
+}
+
+/// A vote that `voter` reported in a promise. Reports are ordered by ballot first.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct ReportedVote {
+    ballot: Ballot,
+    value: String,
+    voter: NodeId,
+}
 
 /// The input that a node is currently reacting to.
 #[derive(Clone, PartialEq, Eq)]
@@ -117,7 +129,8 @@ impl Narrator {
             Happening::Sent(packet) => self.on_sent(packet.from, packet.to, Message::new(&packet.message.to_string())),
             Happening::Delivered(packet) => self.on_arrival(packet.from, packet.to, packet.message.to_string(), voters),
             Happening::Asked(node, request) => {
-                self.on_request(node, P::wanted(request).map(|value| value.to_string()), P::read(request), position);
+                let command = P::wanted(request).map(|value| value.to_string());
+                self.on_request(node, command, P::read(request), position);
             }
             Happening::Told(node, output) => self.on_output(node, &output.to_string(), voters),
             Happening::TimerSet(node, timer) => {
@@ -125,8 +138,8 @@ impl Narrator {
                 self.incarnation_mut(node).is_within_min_timeout |= timer.to_string() == "Suspicion";
             }
             Happening::Fired(node, timer) => {
-                self.incarnation_mut(node).is_within_min_timeout &=
-                    !["Suspicion", "Election"].contains(&timer.to_string().as_str());
+                let ends_min_timeout = ["Suspicion", "Election"].contains(&timer.to_string().as_str());
+                self.incarnation_mut(node).is_within_min_timeout &= !ends_min_timeout;
                 self.trigger = Trigger::Other;
             }
             Happening::Synced(_) | Happening::Restarted(..) => self.trigger = Trigger::Other,
@@ -145,9 +158,9 @@ impl Narrator {
             Happening::Fact(node, Fact::Learned { slot, value }) => {
                 self.on_learned(node, *slot, &value.to_string(), voters);
             }
-            Happening::Fact(node, Fact::Installed { upto }) => {
-                self.incarnation_mut(node).next_to_deliver = upto.0;
-                self.application.install_snapshot(node, *upto);
+            Happening::Fact(node, Fact::Installed { upto: end_slot }) => {
+                self.incarnation_mut(node).next_to_deliver = end_slot.0;
+                self.application.install_snapshot(node, *end_slot);
             }
             Happening::Fact(node, Fact::Answered { read }) if !self.nodes_execute => {
                 self.on_reply(node, Reply::Read { read: *read, value: self.application.text(node) });
@@ -181,8 +194,8 @@ impl Narrator {
     }
 
     /// Passes a node's response to the application, and announces it if a client was waiting.
-    pub(crate) fn on_reply(&mut self, node: NodeId, response: Reply) {
-        self.reasons.extend(self.application.on_reply(node, response));
+    pub(crate) fn on_reply(&mut self, node: NodeId, reply: Reply) {
+        self.reasons.extend(self.application.on_reply(node, reply));
     }
 
     /// Whether `node` has notified its application that it is the leader.
@@ -222,7 +235,7 @@ impl Narrator {
 
     /// Forgets the node's proposals from lower ballots.
     fn on_ballot_opened(&mut self, node: NodeId, ballot: Ballot) {
-        self.incarnation_mut(node).proposals.retain(|_, (vote, _)| ballot <= vote.ballot);
+        self.incarnation_mut(node).proposals.retain(|_, proposal| proposal.vote.ballot >= ballot);
     }
 
     fn on_crash(&mut self, node: NodeId) {
@@ -239,7 +252,11 @@ impl Narrator {
             self.application.record_call(node, request, read.is_some(), position);
         }
 
-        self.trigger = command.map(Trigger::Command).or(read.map(Trigger::Read)).unwrap_or(Trigger::Other);
+        self.trigger = match (command, read) {
+            (Some(command), _) => Trigger::Command(command),
+            (None, Some(read)) => Trigger::Read(read),
+            (None, None) => Trigger::Other,
+        };
     }
 
     fn on_sent(&mut self, from: NodeId, to: NodeId, message: Message<'_>) {
@@ -254,8 +271,7 @@ impl Narrator {
             }
         }
 
-        let reason = self.explain_send(from, to, message);
-        if let Some(reason) = reason
+        if let Some(reason) = self.explain_send(from, to, message)
             && !self.reasons.contains(&reason)
         {
             self.reasons.push(reason);
@@ -282,17 +298,18 @@ impl Narrator {
             && let Some(ballot) = message.ballot()
         {
             for (slot, vote) in message.reported_votes() {
-                receiver.reported_votes.entry((ballot, slot)).or_default().insert((vote.ballot, vote.value, from));
+                let report = ReportedVote { ballot: vote.ballot, value: vote.value, voter: from };
+                receiver.reported_votes.entry((ballot, slot)).or_default().insert(report);
             }
         }
 
         // Count the votes for the receiver's proposals.
         for slot in message.voted_slots() {
-            if let Some((proposal, supporters)) = receiver.proposals.get_mut(&slot)
-                && Some(proposal.ballot) == message.ballot()
+            if let Some(TrackedProposal { vote, supporters }) = receiver.proposals.get_mut(&slot)
+                && Some(vote.ballot) == message.ballot()
             {
                 supporters.insert(from);
-                if voters.is_quorum(slot, proposal.ballot, *supporters) {
+                if voters.is_quorum(slot, vote.ballot, *supporters) {
                     self.slots_with_quorum.insert(slot);
                 }
             }
@@ -300,7 +317,8 @@ impl Narrator {
 
         // A node's message to itself can arrive in the middle of the step that sends it. It mustn't replace that step's
         // trigger.
-        if from != to || self.loopback != Loopback::AtOnce || self.trigger == Trigger::Other {
+        let is_immediate_loopback = from == to && self.loopback == Loopback::AtOnce;
+        if !is_immediate_loopback || self.trigger == Trigger::Other {
             self.trigger = Trigger::Message { from, to, text };
             self.learned_from_mark.clear();
             self.reasons.extend(self.explain_late_promise());
@@ -328,9 +346,11 @@ impl Narrator {
 
     fn on_proposal(&mut self, node: NodeId, slot: Slot, proposal: Vote<String>, quorum: NodeSet, voters: &SlotVoters) {
         // A leader retransmits its proposals, so explain only the new ones.
-        if self.incarnation_mut(node).proposals.get(&slot).is_none_or(|(previous, _)| *previous != proposal) {
+        let is_new = self.incarnation_mut(node).proposals.get(&slot).is_none_or(|previous| previous.vote != proposal);
+        if is_new {
             self.reasons.extend(self.explain_proposal(node, slot, &proposal, quorum, voters));
-            self.incarnation_mut(node).proposals.insert(slot, (proposal, NodeSet::EMPTY));
+            let tracked = TrackedProposal { vote: proposal, supporters: NodeSet::EMPTY };
+            self.incarnation_mut(node).proposals.insert(slot, tracked);
         }
     }
 
@@ -350,10 +370,15 @@ impl Narrator {
             self.reasons.extend(self.explain_learning(node, slot, value, voters));
         }
 
+        // A node that executes commands itself under a broken rule may not skip duplicates.
         if self.is_correct || !self.nodes_execute {
             self.reasons.extend(self.application.explain_skip(node, slot, value));
         }
-        if let Some(response) = self.application.execute_delivered(node, slot, value).filter(|_| !self.nodes_execute) {
+
+        let response = self.application.execute_delivered(node, slot, value);
+        if !self.nodes_execute
+            && let Some(response) = response
+        {
             self.on_reply(node, Reply::Command { command: value.to_owned(), answer: response });
         }
     }

@@ -33,10 +33,20 @@ pub trait Decree: Value + Display + Send + 'static {}
 impl<V: Value + Display + Send + 'static> Decree for V {}
 
 /// A value proposed for a slot in a ballot.
-pub(crate) type Proposal<V> = (Slot, Ballot, V);
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Proposal<V> {
+    pub(crate) slot: Slot,
+    pub(crate) ballot: Ballot,
+    pub(crate) value: V,
+}
 
-/// A chosen proposal, its voters, and the position of the command that made it chosen.
-pub(crate) type Decision<'a, V> = (&'a Proposal<V>, NodeSet, usize);
+/// A proposal and its voters.
+pub(crate) struct Decision<'a, V> {
+    pub(crate) proposal: &'a Proposal<V>,
+    pub(crate) voters: NodeSet,
+    /// The position of the command that made the proposal chosen or, for [`Observer::newest_vote`], of the last vote.
+    pub(crate) position: usize,
+}
 
 /// Everything that the page shows about a run's past.
 #[derive(Clone)]
@@ -91,7 +101,6 @@ pub(crate) struct Observer<V> {
     pub(crate) opened_ballots: Vec<(NodeId, Ballot)>,
 }
 
-/// The votes for one proposal.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Votes {
     pub(crate) voters: NodeSet,
@@ -190,7 +199,9 @@ impl<V: Decree> Observer<V> {
 
     /// Returns every chosen proposal, in slot order. The same value can be chosen in several ballots.
     pub(crate) fn decisions(&self) -> impl Iterator<Item = Decision<'_, V>> {
-        self.votes.iter().filter_map(|(proposal, votes)| Some((proposal, votes.voters, votes.chosen_position?)))
+        self.votes.iter().filter_map(|(proposal, votes)| {
+            Some(Decision { proposal, voters: votes.voters, position: votes.chosen_position? })
+        })
     }
 
     /// Returns the proposal that most recently received a vote, its voters, and the position of that vote. If the
@@ -198,12 +209,12 @@ impl<V: Decree> Observer<V> {
     pub(crate) fn newest_vote(&self) -> Option<Decision<'_, V>> {
         let last_request = self.proposers.last_request.as_ref().filter(|_| self.kind.has_slots());
         let is_requested = |value: &V| last_request.is_some_and(|request| request.value == value.to_string());
-        let priority = |((slot, ballot, value), votes): &(&Proposal<V>, &Votes)| {
-            (is_requested(value), votes.last_vote_position, *slot, *ballot)
+        let priority = |(proposal, votes): &(&Proposal<V>, &Votes)| {
+            (is_requested(&proposal.value), votes.last_vote_position, proposal.slot, proposal.ballot)
         };
 
         let (proposal, votes) = self.votes.iter().max_by_key(priority)?;
-        Some((proposal, votes.voters, votes.last_vote_position))
+        Some(Decision { proposal, voters: votes.voters, position: votes.last_vote_position })
     }
 
     /// Returns the position of the latest promise or vote by any of `nodes`.
@@ -222,55 +233,59 @@ impl<V: Decree> Observer<V> {
                 self.proposers.on_ballot_opened(node, *ballot);
                 self.opened_ballots.push((node, *ballot));
             }
-            Fact::Promised { ballot, from, votes } => {
-                self.on_commitment(node, *from, *ballot, "promised");
+            Fact::Promised { ballot, from: first_slot, votes } => {
+                self.on_commitment(node, *first_slot, *ballot, "promised");
                 if !self.kind.has_slots() {
                     for (_, vote) in votes {
                         self.proposers.on_vote_reported(*ballot, node, vote.ballot, vote.value.to_string());
                     }
                 }
             }
-            Fact::Proposed { slot, ballot, value, quorum } => {
-                self.proposals.entry((*slot, *ballot, value.clone())).or_insert((node, self.position));
-
-                let is_unlearned = self.highest_learned.as_ref().is_none_or(|(highest, _)| highest < slot);
-                if is_unlearned && self.voters.configuration().is_some() && value.to_string().starts_with("members ") {
-                    self.proposed_change = Some(*slot);
-                }
-
-                if !self.kind.has_slots() {
-                    let was_chosen = self.decisions().any(|((.., chosen), ..)| chosen == value);
-                    // `on_proposal` fills in `highest_vote` and `inference`.
-                    let proposal = ExplainedProposal {
-                        node,
-                        ballot: *ballot,
-                        value: value.to_string(),
-                        highest_vote: None,
-                        inference: Inference::NotChosen,
-                        was_chosen,
-                        position: self.position,
-                    };
-                    self.proposers.on_proposal(proposal, *quorum, &self.voters.of_slot(*slot));
-                }
-            }
+            Fact::Proposed { slot, ballot, value, quorum } => self.on_proposed(node, *slot, *ballot, value, *quorum),
             Fact::Voted { slot, vote } => self.on_vote(node, *slot, vote.ballot, vote.value.clone()),
-            Fact::VotedAll { ballot, from, values } => {
-                let slots = (from.0..).map(Slot);
+            Fact::VotedAll { ballot, from: Slot(first_slot), values } => {
+                let slots = (*first_slot..).map(Slot);
                 for (slot, value) in slots.zip(values) {
                     self.on_vote(node, slot, *ballot, value.clone());
                 }
             }
             Fact::Learned { slot, value } => self.on_learned(node, *slot, value),
             Fact::Executed { slot, answer } => {
-                *self.node_mut(node).learned.entry(*slot).or_default() += &format!(", executed: {answer}");
+                let description = self.node_mut(node).learned.entry(*slot).or_default();
+                *description += &format!(", executed: {answer}");
             }
             Fact::Installed { .. } if self.has_owners => {}
-            Fact::Installed { upto } => {
+            Fact::Installed { upto: end_slot } => {
                 let history = self.node_mut(node);
-                history.learned.retain(|slot, _| slot >= upto);
-                history.snapshot_end = Some(*upto);
+                history.learned.retain(|slot, _| slot >= end_slot);
+                history.snapshot_end = Some(*end_slot);
             }
             _ => {}
+        }
+    }
+
+    /// Records that `node` proposed `value` after receiving promises from `quorum`.
+    fn on_proposed(&mut self, node: NodeId, slot: Slot, ballot: Ballot, value: &V, quorum: NodeSet) {
+        self.proposals.entry(Proposal { slot, ballot, value: value.clone() }).or_insert((node, self.position));
+
+        let is_unlearned = self.highest_learned.as_ref().is_none_or(|(highest, _)| *highest < slot);
+        if is_unlearned && self.voters.configuration().is_some() && value.to_string().starts_with("members ") {
+            self.proposed_change = Some(slot);
+        }
+
+        if !self.kind.has_slots() {
+            let was_chosen = self.decisions().any(|decision| decision.proposal.value == *value);
+            // `on_proposal` fills in `highest_vote` and `inference`.
+            let proposal = ExplainedProposal {
+                node,
+                ballot,
+                value: value.to_string(),
+                highest_vote: None,
+                inference: Inference::NotChosen,
+                was_chosen,
+                position: self.position,
+            };
+            self.proposers.on_proposal(proposal, quorum, &self.voters.of_slot(slot));
         }
     }
 
@@ -280,6 +295,7 @@ impl<V: Decree> Observer<V> {
         if !self.has_owners || !self.node_mut(node).learned.contains_key(&slot) {
             self.node_mut(node).learned.insert(slot, value.to_string());
         }
+
         self.proposers.on_stopped(node);
         self.proposed_change.take_if(|change_slot| *change_slot <= slot);
         let cost_so_far = Cost { delays: self.node_mut(node).chain_length, ..self.cost };
@@ -293,9 +309,9 @@ impl<V: Decree> Observer<V> {
         }
 
         // The application's reference state follows the value that was chosen first in this slot.
-        let slot_decisions = self.decisions().filter(|((chosen_slot, ..), ..)| *chosen_slot == slot);
-        let first_decision = slot_decisions.min_by_key(|(.., position)| *position);
-        let first_value = first_decision.map(|((.., value), ..)| value.to_string());
+        let slot_decisions = self.decisions().filter(|decision| decision.proposal.slot == slot);
+        let first_decision = slot_decisions.min_by_key(|decision| decision.position);
+        let first_value = first_decision.map(|decision| decision.proposal.value.to_string());
         if let Some((narrator, first_value)) = self.narrator.as_mut().zip(first_value) {
             narrator.application.record_chosen(slot, first_value);
         }
@@ -303,14 +319,15 @@ impl<V: Decree> Observer<V> {
         // Find the ballot in which `value` came closest to being chosen. The fast ballot is the lowest of all.
         let best_ballot = self
             .votes
-            .range((slot, Ballot::FAST, value.clone())..)
-            .take_while(|((vote_slot, ..), _)| *vote_slot == slot)
-            .filter(|((.., vote_value), _)| vote_value == value)
+            .range(Proposal { slot, ballot: Ballot::FAST, value: value.clone() }..)
+            .take_while(|(proposal, _)| proposal.slot == slot)
+            .filter(|(proposal, _)| proposal.value == *value)
             .max_by_key(|(_, votes)| (votes.chosen_position.is_some(), votes.voters.len()));
+
         let vote_evidence = match best_ballot {
             Some((_, Votes { chosen_position: Some(_), .. })) => return self.explain_losing_votes(node, slot, value),
-            Some(((_, ballot, _), Votes { voters, last_vote_position, .. })) => {
-                let ballot = self.kind.format_ballot(*ballot);
+            Some((proposal, Votes { voters, last_vote_position, .. })) => {
+                let ballot = self.kind.format_ballot(proposal.ballot);
                 let text = format!("Only {} voted for {value} in {ballot}.", list_nodes(*voters));
                 let text = text + &self.describe_voters(slot);
                 Evidence { at: *last_vote_position, ..self.evidence(*voters, text) }
@@ -327,14 +344,14 @@ impl<V: Decree> Observer<V> {
         // A node that promises or votes has recovered from any loss of its disk.
         self.lost_disks = self.lost_disks.without(node);
 
-        let scope = self.promises_each_slot.then_some(slot);
-        let key = scope.unwrap_or(Slot(0));
+        let covered_slot = self.promises_each_slot.then_some(slot);
+        let key = covered_slot.unwrap_or(Slot(0));
         let current = Commitment { ballot, verb, position: self.position };
 
         match self.node_mut(node).commitments.get(&key).copied() {
             Some(previous) if ballot < previous.ballot => {
                 let describe = |Commitment { ballot, verb, position }: Commitment, prefix: &str| {
-                    let suffix = scope.map_or_else(String::new, |slot| self.slot_suffix(slot));
+                    let suffix = covered_slot.map_or_else(String::new, |slot| self.slot_suffix(slot));
                     let text = format!("{prefix}{node} {verb} {}{suffix}.", self.kind.format_ballot(ballot));
                     Evidence { at: position, ..self.evidence(NodeSet::only(node), text) }
                 };
@@ -350,20 +367,21 @@ impl<V: Decree> Observer<V> {
     /// Records a vote and updates which proposals are chosen.
     fn on_vote(&mut self, node: NodeId, slot: Slot, ballot: Ballot, value: V) {
         self.on_commitment(node, slot, ballot, "voted in");
-        let votes = self.votes.entry((slot, ballot, value.clone())).or_default();
+
+        let proposal = Proposal { slot, ballot, value };
+        let votes = self.votes.entry(proposal.clone()).or_default();
         if votes.voters.insert(node) {
             votes.last_vote_position = self.position;
         }
 
         // A vote for a membership change can also alter the quorums of later slots, so recheck those too.
-        let affected_slots = self.voters.voted(slot, ballot, &value.to_string(), votes.voters);
-        let affected_votes = self
-            .votes
-            .range_mut((slot, ballot, value)..)
-            .take_while(|((vote_slot, ..), _)| affected_slots.contains(vote_slot));
+        let affected_slots = self.voters.voted(slot, ballot, &proposal.value.to_string(), votes.voters);
+        let affected_votes =
+            self.votes.range_mut(proposal..).take_while(|(later, _)| affected_slots.contains(&later.slot));
+
         let mut is_any_chosen = false;
-        for ((slot, ballot, _), votes) in affected_votes {
-            let is_quorum = self.voters.is_quorum(*slot, *ballot, votes.voters);
+        for (proposal, votes) in affected_votes {
+            let is_quorum = self.voters.is_quorum(proposal.slot, proposal.ballot, votes.voters);
             votes.chosen_position = is_quorum.then(|| votes.chosen_position.unwrap_or(self.position));
             is_any_chosen |= is_quorum;
         }

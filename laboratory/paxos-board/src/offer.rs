@@ -1,4 +1,5 @@
-//! The interface through which a program supplies the page with its protocols, mutants and search.
+//! The interface through which a program supplies the page with its protocols, its mutants (protocols with one
+//! deliberately broken rule) and its search for violations.
 
 use crate::{Board, Rule};
 

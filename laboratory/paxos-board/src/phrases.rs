@@ -35,8 +35,8 @@ pub fn unsynced_suffix(disk: &[Record]) -> &'static str {
     if is_unsynced { ", not on disk yet" } else { "" }
 }
 
-/// Rewords the text of a log's message for display. Fields that refer to the slots below `s0` are omitted, because
-/// there are no such slots.
+/// Rewords the text of a log's message for display. Fields that refer to the slots below the first slot, `s0`, are
+/// omitted, because there are no such slots.
 pub(crate) fn display_text(text: &str) -> String {
     let parts = text.split(", ").filter(|part| !["chosen below s0", "everywhere s0"].contains(part));
     let text = parts.collect::<Vec<_>>().join(", ").replace(", everywhere s", ", everywhere below s");
@@ -47,7 +47,8 @@ pub(crate) fn display_text(text: &str) -> String {
 /// if it has any.
 pub(crate) fn summarise_effects(effects: &[String]) -> Vec<String> {
     let is_result = |effect: &String| effect.starts_with("violates") || effect.starts_with("output");
-    let is_long = effects.len() > 4 && effects.iter().any(is_result);
+    let is_long = effects.len() > MAX_UNABRIDGED_EFFECTS && effects.iter().any(is_result);
+
     // A newly elected node that is still taking over also rejects requests with "no leader is known", so drop that
     // phrase. The list of client calls shows the real reason.
     let reword = |effect: &String| display_text(effect.trim_end_matches(": no leader is known"));
@@ -59,7 +60,8 @@ pub(crate) fn summarise_effects(effects: &[String]) -> Vec<String> {
 /// The message's kind is the first capitalised word of `text`. It isn't always the first word, because a leaderless log
 /// puts the slot before it.
 pub(crate) fn describe_message(text: &str) -> &'static str {
-    match text.split(' ').find(|word| word.starts_with(char::is_uppercase)).unwrap_or_default() {
+    let kind = text.split(' ').find(|word| word.starts_with(char::is_uppercase)).unwrap_or_default();
+    match kind {
         "Prepare" => "asks for a promise to refuse lower ballots",
         "Promise" => "promises to refuse lower ballots",
         "Accept" => "asks for a vote for this value",
@@ -110,6 +112,8 @@ pub(crate) fn describe_message(text: &str) -> &'static str {
     }
 }
 
+const MAX_UNABRIDGED_EFFECTS: usize = 4;
+
 /// The text of a no-op, the value that fills a slot without changing anything.
 pub(crate) const NO_OP: &str = "no-op";
 
@@ -117,7 +121,7 @@ pub(crate) const NO_OP: &str = "no-op";
 // that it shows while the clock runs.
 pub(crate) const IGNORES_TEXT: &str = "ignores";
 pub(crate) const SKIPS_TEXT: &str = "skips";
-pub(crate) const AGAIN_TEXT: &str = "again.";
+pub(crate) const PROPOSES_AGAIN_TEXT: &str = "again.";
 pub(crate) const PROPOSES_NO_OP_TEXT: &str = "proposes a no-op";
 pub(crate) const APPENDS_NO_OP_TEXT: &str = "appends a no-op";
 pub(crate) const TOO_FEW_TEXT: &str = "too few";

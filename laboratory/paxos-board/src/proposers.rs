@@ -20,8 +20,7 @@ pub(crate) struct Proposers {
     requested_values: BTreeMap<NodeId, String>,
     /// Each node's current ballot, until it learns the result or crashes.
     current_ballots: BTreeMap<NodeId, Ballot>,
-    /// For each ballot, the nodes whose promises (index 0) and votes (index 1) have reached its proposer.
-    replies: BTreeMap<Ballot, [NodeSet; 2]>,
+    replies: BTreeMap<Ballot, Replies>,
     /// The earlier votes that acceptors have reported in their promises.
     reported_votes: Vec<ReportedVote>,
 }
@@ -37,6 +36,13 @@ pub(crate) struct ProposeRequest {
     pub(crate) unfinished_value: Option<String>,
     /// The script position of the request.
     pub(crate) position: usize,
+}
+
+/// The nodes whose promises and votes in a ballot have reached its proposer.
+#[derive(Clone, Copy, Debug, Default)]
+struct Replies {
+    promises: NodeSet,
+    votes: NodeSet,
 }
 
 /// An earlier vote that `voter` reported when it promised `promised_ballot`.
@@ -88,14 +94,14 @@ impl Proposers {
 
     /// Records a delivered message if its `fact` is a promise or a vote in a ballot that belongs to the receiver.
     pub(crate) fn on_reply<V>(&mut self, from: NodeId, to: NodeId, fact: &Fact<V>) {
-        let (ballot, phase_index) = match fact {
-            Fact::Promised { ballot, .. } => (*ballot, 0),
-            Fact::Voted { vote, .. } => (vote.ballot, 1),
-            _ => return,
-        };
-
-        if ballot.node == to {
-            self.replies.entry(ballot).or_insert([NodeSet::EMPTY; 2])[phase_index].insert(from);
+        match fact {
+            Fact::Promised { ballot, .. } if ballot.node == to => {
+                self.replies.entry(*ballot).or_default().promises.insert(from);
+            }
+            Fact::Voted { vote, .. } if vote.ballot.node == to => {
+                self.replies.entry(vote.ballot).or_default().votes.insert(from);
+            }
+            _ => {}
         }
     }
 
@@ -103,7 +109,6 @@ impl Proposers {
         self.current_ballots.insert(node, ballot);
     }
 
-    /// Records an earlier vote that `voter` reported when it promised `promised_ballot`.
     pub(crate) fn on_vote_reported(
         &mut self,
         promised_ballot: Ballot,
@@ -120,16 +125,19 @@ impl Proposers {
             .reported_votes
             .iter()
             .filter(|report| report.promised_ballot == proposal.ballot && quorum.contains(report.voter));
+
         let highest_ballot = reports.clone().map(|report| report.vote_ballot).max();
         let voters_where = |predicate: &dyn Fn(&ReportedVote) -> bool| -> NodeSet {
             reports.clone().filter(|report| predicate(report)).map(|report| report.voter).collect()
         };
         let highest_vote = highest_ballot.map(|ballot| (voters_where(&|report| report.vote_ballot == ballot), ballot));
 
+        // Any node that didn't promise may have voted for the value too.
         let non_promisers = quorums.members().difference(quorum);
+        let possible_voters = voters_where(&|report| report.value == proposal.value).union(non_promisers);
         let inference = if highest_vote.is_some_and(|(voters, _)| quorums.is_phase2(voters)) {
             Inference::Chosen
-        } else if quorums.is_phase2(voters_where(&|report| report.value == proposal.value).union(non_promisers)) {
+        } else if quorums.is_phase2(possible_voters) {
             Inference::MaybeChosen(non_promisers)
         } else {
             Inference::NotChosen
@@ -148,9 +156,10 @@ impl Proposers {
     /// waiting for anything.
     pub(crate) fn describe_missing_replies(&self, node: NodeId, quorums: &Quorums) -> Option<String> {
         let ballot = self.current_ballots.get(&node)?;
-        let [promises, votes] = self.replies.get(ballot).copied().unwrap_or([NodeSet::EMPTY; 2]);
-        let (repliers, noun) = if quorums.is_phase1(promises) { (votes, "vote") } else { (promises, "promise") };
-        let is_quorum = |nodes| if noun == "vote" { quorums.is_phase2(nodes) } else { quorums.is_phase1(nodes) };
+        let Replies { promises, votes } = self.replies.get(ballot).copied().unwrap_or_default();
+        let is_in_phase2 = quorums.is_phase1(promises);
+        let (repliers, noun) = if is_in_phase2 { (votes, "vote") } else { (promises, "promise") };
+        let is_quorum = |nodes| if is_in_phase2 { quorums.is_phase2(nodes) } else { quorums.is_phase1(nodes) };
 
         // Add the nodes that haven't replied, one at a time, until there is a quorum.
         let silent_nodes: Vec<NodeId> = quorums.members().difference(repliers).iter().collect();

@@ -7,7 +7,7 @@ use paxos_sim::{Invariant, Script};
 use paxos_text::without_comment;
 use serde::{Deserialize, Serialize};
 
-use crate::{Board, Envelope, Guide, Offer, Timing, View};
+use crate::{Board, Envelope, Guide, Light, Offer, Timing, View};
 
 /// Replays scripts for the page, reusing the checkpoints of the previous script where possible.
 pub struct Replay {
@@ -88,10 +88,8 @@ impl Answer {
             let hint = "The run can't continue from here. Go back or take a different step.".to_owned();
             guide = Guide { next: None, hint };
         } else if let Some(light) = view.invariants.iter().find(|light| light.broken_by == Some(position)) {
-            let facts: Vec<&str> = light.facts.iter().map(|fact| fact.text.as_str()).collect();
-            let name = &light.name;
-            let description = &light.says;
-            let facts = facts.join(" ");
+            let Light { name, says: description, facts, .. } = light;
+            let facts = facts.iter().map(|fact| fact.text.as_str()).collect::<Vec<_>>().join(" ");
             guide.hint = format!("{name} is violated. The invariant says: “{description}” But in this run: {facts}");
         }
 
@@ -189,15 +187,15 @@ impl Replay {
     ///
     /// Returns `None` if the tick's position isn't the current one. The page must then call [`show`](Self::show) with
     /// its script first.
-    pub fn tick(&mut self, Tick { at, recorded, until, timing, held }: Tick) -> Option<Ticked> {
-        if self.checkpoints.is_empty() || at != self.commands.len() {
+    pub fn tick(&mut self, Tick { at: position, recorded, until, timing, held }: Tick) -> Option<Ticked> {
+        if self.checkpoints.is_empty() || position != self.commands.len() {
             return None;
         }
 
         let mut board = match self.live_board.take() {
             Some(board) => board,
             None => {
-                let (board, ..) = self.seek(&self.header.clone(), &self.commands.clone(), at).ok()?;
+                let (board, ..) = self.seek(&self.header.clone(), &self.commands.clone(), position).ok()?;
                 board
             }
         };
@@ -205,13 +203,18 @@ impl Replay {
         let mut recorded = recorded.into_iter();
         let mut appended = Vec::new();
         let mut problem = None;
+
         // Reserve a quarter of the size limit for the header and the comments.
-        let is_full = self.commands.iter().map(String::len).sum::<usize>() > MAX_SCRIPT_BYTES / 4 * 3;
+        let command_bytes: usize = self.commands.iter().map(String::len).sum();
+        let is_full = command_bytes > MAX_SCRIPT_BYTES / 4 * 3;
+
         for _ in 0..MAX_COMMANDS_PER_TICK {
             let recorded_command = recorded.next();
             let is_new = recorded_command.is_none();
-            let due_command =
-                || board.next_due(timing, &held).filter(|(time, _)| Some(*time) <= until).map(|(_, command)| command);
+            let due_command = || {
+                let (time, command) = board.next_due(timing, &held)?;
+                (time <= until?).then_some(command)
+            };
             let Some(command) = recorded_command.or_else(due_command) else { break };
 
             if is_new && (is_full || self.commands.len() >= MAX_COMMANDS) {
@@ -228,6 +231,7 @@ impl Replay {
             }
             self.commands.push(command);
             self.save_checkpoint(self.commands.len(), &*board);
+
             if board.effects().iter().any(|effect| effect.starts_with("violates")) {
                 break;
             }
@@ -276,6 +280,7 @@ impl Replay {
         if header != self.header || self.checkpoints.is_empty() {
             self.checkpoints = vec![(0, (self.offer.board)(header)?)];
         }
+
         self.live_board = None;
         self.checkpoints.retain(|(position, _)| *position <= unchanged_count.min(target));
 
@@ -298,13 +303,17 @@ impl Replay {
     /// Saves a copy of `board` if `position` is a multiple of the checkpoint spacing. Older checkpoints are thinned out
     /// so that the gaps double towards the start, which means that even a long run needs only a few.
     fn save_checkpoint(&mut self, position: usize, board: &dyn Board) {
-        if position.is_multiple_of(CHECKPOINT_SPACING) {
-            // Each factor of two in a checkpoint's index doubles how long it is kept.
-            let max_age =
-                |saved_at: usize| (4 * CHECKPOINT_SPACING) << (saved_at / CHECKPOINT_SPACING).trailing_zeros();
-            self.checkpoints.retain(|&(saved_at, _)| saved_at == 0 || position - saved_at <= max_age(saved_at));
-            self.checkpoints.push((position, board.clone_box()));
+        if !position.is_multiple_of(CHECKPOINT_SPACING) {
+            return;
         }
+
+        // A checkpoint is kept for four spacings, and each factor of two in its index doubles that.
+        let max_age = |saved_at: usize| {
+            let index = saved_at / CHECKPOINT_SPACING;
+            (4 * CHECKPOINT_SPACING) << index.trailing_zeros()
+        };
+        self.checkpoints.retain(|&(saved_at, _)| saved_at == 0 || position - saved_at <= max_age(saved_at));
+        self.checkpoints.push((position, board.clone_box()));
     }
 
     /// Splits `script` into its header, commands and comments, and checks its size.
@@ -324,6 +333,7 @@ impl Replay {
                 parsed.texts()
             }
         };
+
         if commands.len() > MAX_COMMANDS {
             return Err(format!(
                 "the script has {} commands, but the page can open at most {MAX_COMMANDS}",
@@ -331,29 +341,36 @@ impl Replay {
             ));
         }
 
-        // Attach each block of comments to the header line or command that follows it.
-        let mut header_lines = Vec::new();
-        let mut comments = Vec::new();
-        let mut comment_block = Vec::new();
-        for (_, line) in paxos_text::lines(script) {
-            let is_this_line = |text: &&str| [line, without_comment(line)].contains(text);
-            if line.starts_with('#') {
-                comment_block.push(line);
-            } else if commands.get(comments.len()).is_some_and(is_this_line) {
-                let words =
-                    comment_block.drain(..).flat_map(|line: &str| line.trim_start_matches('#').split_whitespace());
-                comments.push(words.collect::<Vec<_>>().join(" "));
-            } else if header.iter().any(is_this_line) {
-                header_lines.append(&mut comment_block);
-                if !line.starts_with("expect ") {
-                    header_lines.push(line);
-                }
+        Ok(attach_comments(script, &header, commands))
+    }
+}
+
+/// Attaches each block of comments in `script` to the header line or command that follows it. The `expect` line is
+/// dropped.
+fn attach_comments(script: &str, header: &[&str], commands: Vec<&str>) -> ScriptParts {
+    let mut header_lines = Vec::new();
+    let mut comments = Vec::new();
+    let mut comment_block = Vec::new();
+
+    for (_, line) in paxos_text::lines(script) {
+        let is_this_line = |text: &&str| [line, without_comment(line)].contains(text);
+        let next_command = commands.get(comments.len());
+
+        if line.starts_with('#') {
+            comment_block.push(line);
+        } else if next_command.is_some_and(is_this_line) {
+            let words = comment_block.drain(..).flat_map(|line: &str| line.trim_start_matches('#').split_whitespace());
+            comments.push(words.collect::<Vec<_>>().join(" "));
+        } else if header.iter().any(is_this_line) {
+            header_lines.append(&mut comment_block);
+            if !line.starts_with("expect ") {
+                header_lines.push(line);
             }
         }
-
-        let commands = commands.into_iter().map(str::to_owned).collect();
-        Ok(ScriptParts { header: header_lines.join("\n"), commands, comments })
     }
+
+    let commands = commands.into_iter().map(str::to_owned).collect();
+    ScriptParts { header: header_lines.join("\n"), commands, comments }
 }
 
 /// A board, the position that it has reached, and the reason why the next command is impossible, if it is.

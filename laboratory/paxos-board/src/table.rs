@@ -36,22 +36,20 @@ pub(crate) fn build_table(
     }
 
     let membership = voters.configuration().zip(first_unchosen);
-    // A log shows every slot up to the first unused one, including any holes.
+
+    // A log also shows its holes.
     if kind.keeps_log() {
-        let end_slots = slots.last().map(|last| last.next()).into_iter().chain(rows.iter().map(|row| row.memory.from));
-        let first_unused = end_slots.max().unwrap_or(Slot(0)).0;
-        // Also show the slot at which new voters take over, even before any node has used it.
-        let switch_slot =
-            membership.and_then(|(config, _)| config.switch()).map_or(0, |slot| slot.0.min(first_unused + MIN_COLUMNS));
-        slots = (0..=first_unused.max(switch_slot).max(MIN_COLUMNS - 1)).map(Slot).collect();
+        slots = log_slots(slots.last().copied(), rows, membership.and_then(|(config, _)| config.switch()));
     } else if !kind.has_slots() {
         slots.insert(Slot(0));
     }
 
     let omitted_count = slots.len().saturating_sub(limit.min(MAX_COLUMNS));
+
     let column = |slot: Slot| Column {
         slot: kind.has_slots().then(|| voters.name(slot)),
         voters: membership.map(|_| node_names(voters.of_slot(slot).members())),
+        // A membership change takes effect `window` slots after its own slot.
         may_change: membership
             .is_some_and(|(config, unchosen)| unchosen.0.saturating_add(config.members.window) <= slot.0),
         is_pinned: pinned == Some(slot),
@@ -65,6 +63,17 @@ pub(crate) fn build_table(
     let visible_slots =
         slots.into_iter().enumerate().filter(|(index, slot)| *index >= omitted_count || pinned == Some(*slot));
     Table { earlier: omitted_count, columns: visible_slots.map(|(_, slot)| column(slot)).collect() }
+}
+
+/// Returns every slot up to and including the first unused one, and at least [`MIN_COLUMNS`] slots. The range also
+/// extends towards `switch_slot`, where new voters take over, even before any node has used that slot.
+fn log_slots(last_used: Option<Slot>, rows: &[Row<'_>], switch_slot: Option<Slot>) -> BTreeSet<Slot> {
+    let forgotten_ends = rows.iter().map(|row| row.memory.from);
+    let Slot(first_unused) = forgotten_ends.chain(last_used.map(Slot::next)).max().unwrap_or(Slot(0));
+
+    let last_for_switch = switch_slot.map_or(0, |Slot(slot)| slot.min(first_unused + MIN_COLUMNS));
+    let last_shown = first_unused.max(last_for_switch).max(MIN_COLUMNS - 1);
+    (0..=last_shown).map(Slot).collect()
 }
 
 impl Row<'_> {
@@ -90,7 +99,8 @@ impl Row<'_> {
         let delivered = self.history.learned.get(&slot);
         // A node keeps no votes below `memory.from`, because it knows that those slots are chosen.
         let is_forgotten = kind.keeps_log() && slot < self.memory.from;
-        let is_installed = self.history.snapshot_end.is_some_and(|upto| slot < upto);
+        let is_installed = self.history.snapshot_end.is_some_and(|end_slot| slot < end_slot);
+
         let before_crash = self.history.learned_before_crash.get(&slot).filter(|_| is_forgotten);
         let learned = delivered.or(before_crash).map(String::as_str).or(recorded_value).filter(|_| !is_installed);
 
@@ -109,8 +119,10 @@ fn find_raft_entry(disk: &[Record], slot: Slot, value: &str) -> Option<Voted> {
     disk.iter().rev().find_map(|record| {
         let (first_slot, entries) = parse_record(&record.text, "Appended s")?;
         let offset = usize::try_from(slot.0.checked_sub(first_slot.0)?).ok()?;
-        // Each entry is printed as `VALUE of tTERM`.
-        let term = entries.strip_prefix(value).unwrap_or(entries).split(" of t").nth(offset + 1)?.split(' ').next()?;
+
+        // Each entry is printed as `VALUE of tTERM`, so every piece after the first starts with an entry's term.
+        let mut pieces = entries.strip_prefix(value).unwrap_or(entries).split(" of t");
+        let term = pieces.nth(offset + 1)?.split(' ').next()?;
         Some(Voted { value: value.to_owned(), ballot: format!("t{term}"), is_synced: record.synced })
     })
 }

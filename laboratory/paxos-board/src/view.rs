@@ -163,7 +163,7 @@ pub struct Client {
     pub callers: Vec<Caller>,
 }
 
-/// A client that sends numbered commands. Each side of a partition has one.
+/// A client that sends numbered commands, as the page draws it. Each side of a partition has one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Caller {
     /// The client's name, such as `A`.
@@ -380,7 +380,7 @@ pub struct Cost {
     pub syncs: usize,
 }
 
-/// A broken rule that the student can select, and the mutant that implements it.
+/// A broken rule that the student can select, and the mutant (a copy of a protocol with that bug) that implements it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Rule {
     /// The mutant's name, such as `M2`.

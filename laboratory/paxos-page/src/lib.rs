@@ -30,7 +30,9 @@ pub extern "C" fn answer() -> bool {
     let request = String::from_utf8_lossy(&lock(&REQUEST)).into_owned();
 
     // The engine never has to abandon a request, because the page cancels one by terminating the whole worker.
-    let result = ENGINE.respond(&request, &|| true);
+    let should_continue = || true;
+    let result = ENGINE.respond(&request, &should_continue);
+
     let succeeded = result.is_ok();
     *lock(&RESPONSE) = result.unwrap_or_else(|error| error);
     succeeded

@@ -31,11 +31,12 @@ use serde_json::json;
 pub fn serve(options: &PageOptions, stop: &AtomicBool, handler: impl RequestHandler) -> anyhow::Result<()> {
     let bind = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port));
     // Unless the user chose a port, fall back to port 0, which lets the system pick a free one.
-    let listener = options.port.map_or_else(|| bind(DEFAULT_PORT).or_else(|_| bind(0)), bind);
-    let listener = listener.map_err(|error| match options.port {
-        Some(port) => anyhow!("cannot serve the page on port {port}: {error}\nhelp: choose another port with --port"),
-        None => anyhow!("cannot serve the page: {error}"),
-    })?;
+    let listener = match options.port {
+        Some(port) => bind(port).map_err(|error| {
+            anyhow!("cannot serve the page on port {port}: {error}\nhelp: choose another port with --port")
+        })?,
+        None => bind(DEFAULT_PORT).or_else(|_| bind(0)).map_err(|error| anyhow!("cannot serve the page: {error}"))?,
+    };
 
     let address = listener.local_addr()?;
     let _server = Server::start(listener, MAX_REQUEST_BYTES, move |request| route(&handler, request))?;
@@ -53,7 +54,7 @@ pub fn serve(options: &PageOptions, stop: &AtomicBool, handler: impl RequestHand
     }
 
     while !stop.load(Ordering::Relaxed) {
-        thread::sleep(Duration::from_millis(50));
+        thread::sleep(STOP_POLL_INTERVAL);
     }
     Ok(())
 }
@@ -104,14 +105,14 @@ fn is_from_own_page(request: &Request<'_>) -> bool {
 
     // Browsers omit the default port, 80.
     let (hostname, port) = host.split_once(':').unwrap_or((host, "80"));
+    let is_local_host = ["127.0.0.1", "localhost"].contains(&hostname) && port.parse::<u16>().is_ok();
+    let is_same_origin = header("origin").is_none_or(|origin| origin.strip_prefix("http://") == Some(host));
+
     // Another site may link to the page, but it may not load the page's files.
     let is_cross_site_load =
         header("sec-fetch-site") == Some("cross-site") && header("sec-fetch-mode") != Some("navigate");
 
-    !is_cross_site_load
-        && ["127.0.0.1", "localhost"].contains(&hostname)
-        && port.parse::<u16>().is_ok()
-        && header("origin").is_none_or(|origin| origin.strip_prefix("http://") == Some(host))
+    is_local_host && is_same_origin && !is_cross_site_load
 }
 
 fn response(status: &'static str, content_type: &'static str, content: &str) -> Response {
@@ -136,6 +137,8 @@ const ESSAY_HEADERS: &str =
 /// The preferred port. A stable port lets the browser remember which lessons are finished, and keeps copied links
 /// working.
 const DEFAULT_PORT: u16 = 7290;
+
+const STOP_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The maximum size of a request body (2 MiB). This is twice the maximum size of a script, because JSON escapes some
 /// characters as two bytes.

@@ -39,7 +39,8 @@ impl Application {
     /// side as `default_node`.
     pub(crate) fn place_clients(&self, sides: &[NodeSet], default_node: NodeId) -> Vec<ClientState> {
         let mut clients: Vec<ClientState> = Vec::new();
-        for name in (FIRST_CLIENT..='Z').filter(|name| *name == FIRST_CLIENT || self.latest_calls.contains_key(name)) {
+        let is_in_use = |name: &char| *name == FIRST_CLIENT || self.latest_calls.contains_key(name);
+        for name in (FIRST_CLIENT..='Z').filter(is_in_use) {
             let last_command = self.last_sent_command(name);
             let node = last_command.as_ref().map_or(default_node, |command| command.node);
             let side = sides.iter().copied().find(|side| side.contains(node)).unwrap_or_default();
@@ -52,6 +53,7 @@ impl Application {
             if clients.iter().any(|client| client.side == side) {
                 continue;
             }
+
             let unused_name = (FIRST_CLIENT..='Z').find(|name| clients.iter().all(|client| client.name != *name));
             if let Some(name) = unused_name {
                 clients.push(ClientState { name, side, is_extra: false, last_command: None });
@@ -69,8 +71,8 @@ impl Application {
     /// Describes `client` for the page. `leader_has_quorum` is whether the leader on the client's side can reach a
     /// quorum, or `None` if that side has no leader.
     pub(crate) fn caller_view(&self, client: &ClientState, leader_has_quorum: Option<bool>) -> Caller {
-        let last_on_side = client.last_command.as_ref().filter(|sent| client.side.contains(sent.node));
-        let (state, description) = match (client.pending_command(), leader_has_quorum, last_on_side) {
+        let last_sent_on_side = client.last_command.as_ref().filter(|sent| client.side.contains(sent.node));
+        let (state, description) = match (client.pending_command(), leader_has_quorum, last_sent_on_side) {
             (Some(pending), Some(true), _) => ("asks", format!("sending {}", pending.text)),
             (Some(pending), ..) => ("waits", format!("waiting on {}", pending.text)),
             (None, None, _) => ("waits", "has no leader".to_owned()),
@@ -79,7 +81,10 @@ impl Application {
         };
 
         let (prefix, letter) = self.suggest_command(client.name);
-        let contact = last_on_side.filter(|sent| !sent.has_response || leader_has_quorum.is_some());
+
+        // A client that has its response and no leader isn't in contact with any node.
+        let contact = last_sent_on_side.filter(|sent| !sent.has_response || leader_has_quorum.is_some());
+
         Caller {
             name: client.name,
             side: node_names(client.side),
@@ -95,12 +100,14 @@ impl Application {
     fn last_sent_command(&self, client: char) -> Option<SentCommand> {
         let latest = self.latest_calls.get(&client)?;
         let call = &self.calls[latest.call_index];
+        let has_response = self.calls.iter().rev().any(|attempt| attempt.what == call.what && attempt.answer.is_some());
+
         Some(SentCommand {
             text: call.what.clone(),
             node: latest.node,
             position: call.at,
             has_failed: call.failure.is_some(),
-            has_response: self.calls.iter().rev().any(|attempt| attempt.what == call.what && attempt.answer.is_some()),
+            has_response,
         })
     }
 }

@@ -47,8 +47,8 @@ pub(crate) struct ScheduledRequest {
 pub(super) enum ClientEvent<'a> {
     /// The client sent a new command.
     Sent(&'a SentCommand),
-    /// The client retried its command. `is_timeout` means that it retried with the same node, which had had enough time
-    /// to respond.
+    /// The client retried its command. `is_timeout` is whether it retried with the same node because no response had
+    /// arrived in time.
     Retried { command: &'a SentCommand, is_timeout: bool },
     /// The client received a response. If it had to retry, `total_wait` is the time since its first attempt.
     Completed { command: &'a SentCommand, total_wait: Option<u32> },
@@ -68,50 +68,54 @@ impl ClientScheduler {
         let initial =
             Activity { first_sent_at: time, last_active_at: time, last_unserved_at: time, has_retried: false };
         let activity = self.activity.entry(client.name).or_insert(initial);
-        if !cluster.leader_of(client.side).is_some_and(|leader| cluster.connectivity.can_choose(leader)) {
+
+        let can_be_served =
+            cluster.leader_of(client.side).is_some_and(|leader| cluster.connectivity.can_choose(leader));
+        if !can_be_served {
             activity.last_unserved_at = time;
         }
 
         // Find out how far the client's latest command had got before this step, if it had been sent at all.
         let latest = client.last_command.as_ref()?;
         let previous_client = previous_state.clients.iter().find(|other| other.name == client.name)?;
-        let previous = previous_client.last_command.as_ref().filter(|previous| previous.text == latest.text);
-        let unanswered = previous.filter(|previous| !previous.has_response);
+        let previous_attempt = previous_client.last_command.as_ref().filter(|sent| sent.text == latest.text);
+        let unanswered_attempt = previous_attempt.filter(|attempt| !attempt.has_response);
 
-        let was_just_sent = previous.is_none_or(|previous| previous.position != latest.position);
+        let was_just_sent = previous_attempt.is_none_or(|attempt| attempt.position != latest.position);
         if was_just_sent {
             activity.last_active_at = time;
-            activity.has_retried = unanswered.is_some();
-            if unanswered.is_none() {
+            activity.has_retried = unanswered_attempt.is_some();
+            if unanswered_attempt.is_none() {
                 activity.first_sent_at = time;
             }
         }
 
-        if latest.has_response && previous.is_none_or(|previous| !previous.has_response) {
+        let has_just_completed = latest.has_response && previous_attempt.is_none_or(|attempt| !attempt.has_response);
+        if has_just_completed {
             activity.last_active_at = time;
             self.last_response_at = time;
             let total_wait = activity.has_retried.then(|| time - activity.first_sent_at);
             return Some(ClientEvent::Completed { command: latest, total_wait });
         }
 
-        was_just_sent.then(|| match unanswered {
-            Some(previous) => ClientEvent::Retried {
-                command: latest,
-                is_timeout: !previous.has_failed && previous.node == latest.node,
-            },
-            None => ClientEvent::Sent(latest),
-        })
+        if !was_just_sent {
+            return None;
+        }
+        let Some(attempt) = unanswered_attempt else { return Some(ClientEvent::Sent(latest)) };
+        let is_timeout = !attempt.has_failed && attempt.node == latest.node;
+        Some(ClientEvent::Retried { command: latest, is_timeout })
     }
 
-    /// Returns the time since which `client` has been waiting for its command without any client receiving a response.
+    /// Returns when `client` began to stall: when it first sent its command or when any client last received a
+    /// response, whichever is later.
     pub(super) fn stalled_since(&self, client: char) -> Option<u32> {
         Some(self.activity.get(&client)?.first_sent_at.max(self.last_response_at))
     }
 
     /// Returns the earliest request that any client is due to send.
     ///
-    /// `new_leader` is the working leader during an outage. Its client doesn't pause between commands, because the next
-    /// response will end the outage.
+    /// During an outage, `new_leader` is the leader that can reach a quorum. Its client doesn't pause between commands,
+    /// because the next response will end the outage.
     pub(super) fn next_request(
         &self,
         state: &ClusterState,

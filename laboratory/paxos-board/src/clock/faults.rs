@@ -21,26 +21,29 @@ pub(super) fn describe_fault(
         return Some(describe_link_change(&observation.state, &previous_state.connectivity));
     }
 
-    let describe = |Moved { from, to, text, .. }: &Moved| format!("“{text}” from {from} to {to}");
-    Some(match *observation.command.split(' ').collect::<Vec<_>>() {
+    let describe_message = |Moved { from, to, text, .. }: &Moved| format!("“{text}” from {from} to {to}");
+    let connectivity = &observation.state.connectivity;
+    let has_lost_disk = |name: &str| connectivity.lost_disks.iter().any(|id| id.to_string() == name);
+
+    let words: Vec<&str> = observation.command.split(' ').collect();
+    Some(match *words {
         ["crash", node, ..] => {
-            ("crash", format!("{}{node} crashes.", if previous_state.is_leader(node) { "The leader " } else { "" }))
+            let title = if previous_state.is_leader(node) { "The leader " } else { "" };
+            ("crash", format!("{title}{node} crashes."))
         }
-        ["restart", node] if observation.state.connectivity.lost_disks.iter().any(|id| id.to_string() == node) => {
+        ["restart", node] if has_lost_disk(node) => {
             ("repair", format!("{node} restarts with an empty disk. It can't vote until it has recovered."))
         }
         ["restart", node] => ("repair", format!("{node} restarts from the state on its disk.")),
         ["lose", node] => ("crash", format!("{node} loses its disk.")),
         // The clock drops messages too, but only as a result of a fault that is already in the timeline.
         ["drop", ..] => {
-            let lost = observation
-                .moved_messages
-                .first()
-                .filter(|moved| could_arrive(moved, &observation.state.connectivity))?;
-            ("crash", format!("The message {} is lost.", describe(lost)))
+            let lost = observation.moved_messages.first().filter(|message| could_arrive(message, connectivity))?;
+            ("crash", format!("The message {} is lost.", describe_message(lost)))
         }
         ["duplicate", ..] => {
-            ("note", format!("A duplicate of the message {} arrives.", describe(observation.moved_messages.first()?)))
+            let duplicate = observation.moved_messages.first()?;
+            ("note", format!("A duplicate of the message {} arrives.", describe_message(duplicate)))
         }
         _ => return None,
     })
@@ -57,6 +60,7 @@ fn could_arrive(message: &Moved, connectivity: &Connectivity) -> bool {
 fn describe_link_change(state: &ClusterState, previous: &Connectivity) -> (&'static str, String) {
     let cut_links = &state.connectivity.cut_links;
     let sides = state.connectivity.sides();
+
     if cut_links.is_empty() {
         return ("repair", "The network heals, and all links work again.".to_owned());
     }
@@ -67,7 +71,8 @@ fn describe_link_change(state: &ClusterState, previous: &Connectivity) -> (&'sta
     let cut_text = describe_links(&(cut_links - &previous.cut_links), "cut");
     let healed_text = describe_links(&(&previous.cut_links - cut_links), "healed");
     let kind = if cut_text.is_some() { "cut" } else { "repair" };
-    (kind, [cut_text, healed_text].into_iter().flatten().collect::<Vec<_>>().join(" "))
+    let sentences: Vec<String> = [cut_text, healed_text].into_iter().flatten().collect();
+    (kind, sentences.join(" "))
 }
 
 /// Lists the sides of a new partition, and reports whether the newest leader can still reach a quorum.
@@ -98,9 +103,10 @@ fn describe_links(links: &BTreeSet<Link>, new_state: &str) -> Option<String> {
         }
     };
 
-    match links.iter().filter_map(format_link).collect::<Vec<_>>().as_slice() {
+    let link_names: Vec<String> = links.iter().filter_map(format_link).collect();
+    match link_names.as_slice() {
         [] => None,
         [link] => Some(format!("The link {link} is {new_state}.")),
-        link_names => Some(format!("The links {} are {new_state}.", join_list(link_names, "and"))),
+        _ => Some(format!("The links {} are {new_state}.", join_list(&link_names, "and"))),
     }
 }

@@ -25,11 +25,10 @@ impl Moments {
             return;
         }
 
+        let moment =
+            Moment { at: observation.time, step: observation.position, kind, text, times: 1, again: VecDeque::new() };
+        push_bounded(&mut self.entries, moment);
         self.recent_count += 1;
-        push_bounded(
-            &mut self.entries,
-            Moment { at: observation.time, step: observation.position, kind, text, times: 1, again: VecDeque::new() },
-        );
     }
 
     /// Adds a moment that changes the situation, such as a fault. Earlier moments that recur after it get new entries.
@@ -44,21 +43,27 @@ impl Moments {
     /// own entries, and any further ones are merged into the second.
     fn find_recurrence(&mut self, kind: &str, text: &str) -> Option<&mut Moment> {
         let first_recent = self.entries.len().saturating_sub(self.recent_count);
-        let recent = || self.entries.iter().enumerate().skip(first_recent);
+        let recent_moments = || self.entries.iter().enumerate().skip(first_recent);
+        if let Some((index, _)) = recent_moments().find(|(_, moment)| moment.text == text) {
+            return self.entries.get_mut(index);
+        }
+
+        let numbers_may_differ = ["timeout", "needless"].contains(&kind) || text.contains(IGNORES_TEXT);
+        if !numbers_may_differ {
+            return None;
+        }
 
         let without_digits = |text: &str| text.replace(char::is_numeric, "");
-        let may_vary = ["timeout", "needless"].contains(&kind) || text.contains(IGNORES_TEXT);
-        let second_similar =
-            || recent().filter(|(_, moment)| may_vary && without_digits(&moment.text) == without_digits(text)).nth(1);
-
-        let (index, _) = recent().find(|(_, moment)| moment.text == text).or_else(second_similar)?;
-        self.entries.get_mut(index)
+        let mut similar_moments =
+            recent_moments().filter(|(_, moment)| without_digits(&moment.text) == without_digits(text));
+        let (second_index, _) = similar_moments.nth(1)?;
+        self.entries.get_mut(second_index)
     }
 
-    /// Replaces the text of the newest moment that reads `old`.
-    pub(super) fn reword(&mut self, old: &str, new: &str) {
-        if let Some(moment) = self.entries.iter_mut().rfind(|moment| moment.text == old) {
-            new.clone_into(&mut moment.text);
+    /// Replaces the text of the newest moment that reads `old_text`.
+    pub(super) fn reword(&mut self, old_text: &str, new_text: &str) {
+        if let Some(moment) = self.entries.iter_mut().rfind(|moment| moment.text == old_text) {
+            new_text.clone_into(&mut moment.text);
         }
     }
 }

@@ -14,13 +14,14 @@ pub(crate) struct Observation<'a> {
     pub(crate) timing: Timing,
     pub(crate) command: &'a str,
     pub(crate) effects: &'a [String],
-    /// The narrator's explanations of what the command caused.
+    /// The sentences in which the narrator (see `narrator.rs`) explains what the command caused.
     pub(crate) reasons: &'a [String],
     /// The messages that the command delivered or dropped.
     pub(crate) moved_messages: &'a [Moved],
     /// The ballots for which a node requested promises during this command, each with that node.
     pub(crate) opened_ballots: Vec<(NodeId, String)>,
     pub(crate) is_leader_based: bool,
+    /// Whether simulated clients send commands to the cluster.
     pub(crate) has_client: bool,
     /// Whether all the protocol's rules are known to be correct.
     pub(crate) is_correct: bool,

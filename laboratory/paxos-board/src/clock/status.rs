@@ -97,42 +97,34 @@ fn unknown_quorums_advice(connectivity: &Connectivity) -> &'static str {
 
 /// Explains why no node can win a ballot. Returns `None` if one can, or if the quorums are unknown.
 fn explain_missing_quorum(connectivity: &Connectivity) -> Option<String> {
-    let quorum = connectivity.quorum_noun();
     if connectivity.quorums.is_none() || !connectivity.candidates().is_empty() {
-        None
-    } else if !connectivity.is_quorum(connectivity.running) {
+        return None;
+    }
+
+    let quorum = connectivity.quorum_noun();
+    if !connectivity.is_quorum(connectivity.running) {
         let crashed = connectivity.nodes.difference(connectivity.running);
         let qualifier = if connectivity.lost_disks.is_subset(crashed) { "" } else { " with intact disks" };
         let count = connectivity.describe_count(connectivity.running);
-        Some(format!("too few nodes are running{qualifier}: {count} is not a {quorum}"))
-    } else if connectivity.sides().iter().all(|side| !connectivity.is_quorum(side.intersection(connectivity.running))) {
-        Some(format!("no side of the partition has a {quorum}"))
-    } else {
+        return Some(format!("too few nodes are running{qualifier}: {count} is not a {quorum}"));
+    }
+
+    let has_quorum = |side: &NodeSet| connectivity.is_quorum(side.intersection(connectivity.running));
+    if connectivity.sides().iter().any(has_quorum) {
         Some(format!("no node can reach a {quorum} over links that work in both directions"))
+    } else {
+        Some(format!("no side of the partition has a {quorum}"))
     }
 }
 
 /// Suggests the smallest repair that would let some node win a ballot again.
 fn suggest_repair(connectivity: &Connectivity) -> String {
-    // The smallest set of crashed nodes whose restart would restore a quorum, given the links in `network`.
-    let fewest_restarts = |network: &Connectivity| {
-        let restores_quorum = |restarted: &NodeSet| {
-            !Connectivity { running: connectivity.running.union(*restarted), ..network.clone() }.candidates().is_empty()
-        };
-        connectivity
-            .nodes
-            .difference(connectivity.running)
-            .subsets()
-            .filter(restores_quorum)
-            .min_by_key(|nodes| (nodes.len(), *nodes))
-    };
-    let restart = |nodes| format!("restart {}", list_nodes(nodes));
-
     let healed_network = Connectivity { cut_links: [].into(), ..connectivity.clone() };
     let Some(restarts_after_healing) = fewest_restarts(&healed_network) else {
         return "Restarting nodes won't help, because too many disks have been lost.".to_owned();
     };
 
+    let restart = |nodes| format!("restart {}", list_nodes(nodes));
     let is_healing_enough = restarts_after_healing.is_empty();
     let repair = match (fewest_restarts(connectivity), is_healing_enough) {
         (None, true) => "heal the network".to_owned(),
@@ -143,17 +135,30 @@ fn suggest_repair(connectivity: &Connectivity) -> String {
     format!("To recover, {repair}.")
 }
 
+/// Returns the smallest set of crashed nodes whose restart would let some node win a ballot, without healing any link.
+fn fewest_restarts(connectivity: &Connectivity) -> Option<NodeSet> {
+    let restores_quorum = |restarted: &NodeSet| {
+        let repaired = Connectivity { running: connectivity.running.union(*restarted), ..connectivity.clone() };
+        !repaired.candidates().is_empty()
+    };
+
+    let crashed = connectivity.nodes.difference(connectivity.running);
+    crashed.subsets().filter(restores_quorum).min_by_key(|nodes| (nodes.len(), *nodes))
+}
+
 /// Returns a status text that blames the election timeout, if it is too short.
 ///
 /// An election takes two round trips, but a randomised timer often runs longer than the minimum timeout. A timeout of
 /// between one and two round trips is therefore blamed only after a needless election.
 fn explain_short_timeout(Timing { timeout, delay }: Timing, outage: OngoingOutage) -> Option<String> {
-    let lower_bound = if timeout < 2 * delay {
-        format!("a round trip of {} ms", 2 * delay)
+    let round_trip = 2 * delay;
+    let election_time = 2 * round_trip;
+    let lower_bound = if timeout < round_trip {
+        format!("a round trip of {round_trip} ms")
     } else if timeout < HEARTBEAT_INTERVAL_MS {
         format!("the {HEARTBEAT_INTERVAL_MS} ms between heartbeats")
-    } else if timeout < 4 * delay && outage.had_needless_election {
-        format!("the two round trips of an election ({} ms)", 4 * delay)
+    } else if timeout < election_time && outage.had_needless_election {
+        format!("the two round trips of an election ({election_time} ms)")
     } else {
         return None;
     };
@@ -181,8 +186,8 @@ fn describe_election(connectivity: &Connectivity, outage: OngoingOutage) -> Stri
     };
 
     // Warn if some links are cut within the candidates' side.
-    let side =
-        connectivity.sides().into_iter().find(|side| !side.intersection(candidates).is_empty()).unwrap_or_default();
+    let has_candidate = |side: &NodeSet| !side.intersection(candidates).is_empty();
+    let side = connectivity.sides().into_iter().find(has_candidate).unwrap_or_default();
     let running = side.intersection(connectivity.running);
     if running.iter().any(|node| connectivity.reachable_from(node) != running) {
         text += " Cut links can prevent an election. If it takes too long, heal the network.";

@@ -7,7 +7,7 @@ use paxos_messages::Ballot;
 use paxos_process::NodeId;
 
 use super::{
-    ClusterState, Observation,
+    ClusterState, Leader, Observation,
     clients::{ClientEvent, ClientScheduler, ScheduledRequest},
     faults::describe_fault,
     moments::{Moments, push_bounded},
@@ -15,8 +15,9 @@ use super::{
 };
 use crate::{
     Outage, Timing,
+    application::{ClientState, SentCommand},
     phrases::{
-        AGAIN_TEXT, APPENDS_NO_OP_TEXT, IGNORES_TEXT, PROPOSES_NO_OP_TEXT, REJECTED_READ_PREFIX, SKIPS_TEXT,
+        APPENDS_NO_OP_TEXT, IGNORES_TEXT, PROPOSES_AGAIN_TEXT, PROPOSES_NO_OP_TEXT, REJECTED_READ_PREFIX, SKIPS_TEXT,
         TOO_FEW_TEXT, join_list, node_names,
     },
 };
@@ -42,6 +43,7 @@ pub(crate) struct Timeline {
     /// The node that most recently started or won an election. It is cleared if any link is cut, or if the node can no
     /// longer win.
     last_candidate: Option<NodeId>,
+    /// Whether `last_candidate` has won its election.
     has_candidate_won: bool,
     /// Whether a node that can win has started a ballot since the last leader was elected.
     is_electing: bool,
@@ -60,8 +62,9 @@ impl Timeline {
     /// links at the same time therefore each start again from the timeline as it was before the first.
     pub(crate) fn observe(&mut self, observation: &Observation<'_>) {
         let changes_links = matches!(observation.command.split(' ').next(), Some("cut" | "heal"));
-        if let Some((_, checkpoint)) =
-            self.before_link_changes.take().filter(|(time, _)| changes_links && *time == observation.time)
+        if let Some((checkpoint_time, checkpoint)) = self.before_link_changes.take()
+            && changes_links
+            && checkpoint_time == observation.time
         {
             *self = *checkpoint;
         }
@@ -74,7 +77,8 @@ impl Timeline {
     /// Returns the client request that is due next.
     pub(crate) fn next_client_request(&self, timing: Timing) -> Option<ScheduledRequest> {
         let is_down = self.outages.back().is_some_and(|outage| outage.ended.is_none());
-        self.scheduler.next_request(&self.last_state, timing, self.working_leader.filter(|_| is_down))
+        let new_leader = if is_down { self.working_leader } else { None };
+        self.scheduler.next_request(&self.last_state, timing, new_leader)
     }
 
     fn update(&mut self, observation: &Observation<'_>) {
@@ -106,12 +110,15 @@ impl Timeline {
 
     /// Adds a moment if the command fired an election or retry timer that had an effect.
     fn observe_timer(&mut self, observation: &Observation<'_>) {
-        let ["fire", node, timer] = *observation.command.split(' ').collect::<Vec<_>>() else { return };
+        let words: Vec<&str> = observation.command.split(' ').collect();
+        let ["fire", node, timer] = *words else { return };
         let connectivity = &observation.state.connectivity;
         let Some(id) = connectivity.nodes.iter().find(|id| id.to_string() == node) else { return };
+        if observation.effects.is_empty() {
+            return;
+        }
 
         let text = match timer {
-            _ if observation.effects.is_empty() => return,
             "Retry" => format!("{node}'s retry timer expires, so it tries again."),
             "Election" if observation.state.is_leader(node) || !observation.is_leader_based => return,
             "Election" if self.last_state.is_leader(node) => {
@@ -155,10 +162,11 @@ impl Timeline {
     /// leader was still healthy.
     fn observe_ballot(&mut self, observation: &Observation<'_>, (node, ballot): &(NodeId, String)) {
         // Not every ballot follows a timeout. A leader also opens one when the voters change, and any node does so on
-        // request.
+        // request. A `Willing` replies to the pre-vote that a timeout started.
         let is_after_timeout = observation.command.starts_with("fire ") || observation.command.contains(" Willing");
-        let healthy_candidate =
-            self.last_candidate.replace(*node).filter(|_| observation.is_leader_based && is_after_timeout);
+        let previous_candidate = self.last_candidate.replace(*node);
+        let healthy_candidate = if observation.is_leader_based && is_after_timeout { previous_candidate } else { None };
+
         self.election_count += 1;
         self.needless_count += usize::from(healthy_candidate.is_some());
 
@@ -189,7 +197,9 @@ impl Timeline {
     fn observe_leaders(&mut self, observation: &Observation<'_>) {
         let previous_leaders = self.last_state.leaders.clone();
         let leaders = &observation.state.leaders;
-        for leader in leaders.iter().filter(|leader| !previous_leaders.contains(leader)) {
+        let is_new = |leader: &Leader| !previous_leaders.contains(leader);
+
+        for leader in leaders.iter().filter(|leader| is_new(leader)) {
             self.last_candidate = Some(leader.node);
             self.has_candidate_won = true;
             self.is_electing = false;
@@ -197,30 +207,23 @@ impl Timeline {
             if let Some(ongoing) = self.ongoing_outage() {
                 ongoing.elected = Some(observation.time);
             }
-            self.moments.add(
-                observation,
-                "leader",
-                format!("{} becomes the leader in {}.", leader.node, leader.ballot_text),
-            );
+
+            let text = format!("{} becomes the leader in {}.", leader.node, leader.ballot_text);
+            self.moments.add(observation, "leader", text);
         }
 
-        if leaders.iter().any(|leader| !previous_leaders.contains(leader))
+        if leaders.iter().any(is_new)
             && let Some(text) = describe_rival_leaders(observation)
         {
             self.moments.add(observation, "rivals", text);
         }
 
-        let has_stepped_down = |node: NodeId| leaders.iter().all(|leader| leader.node != node);
-        for former in previous_leaders
-            .iter()
-            .filter(|former| has_stepped_down(former.node) && Some(former.ballot) < self.highest_leader_ballot)
-        {
-            if observation.command.starts_with("deliver ") {
-                self.moments.add(
-                    observation,
-                    "note",
-                    format!("{} steps down after finding out that it has been replaced.", former.node),
-                );
+        for former in &previous_leaders {
+            let has_stepped_down = leaders.iter().all(|leader| leader.node != former.node);
+            let is_replaced = Some(former.ballot) < self.highest_leader_ballot;
+            if has_stepped_down && is_replaced && observation.command.starts_with("deliver ") {
+                let text = format!("{} steps down after finding out that it has been replaced.", former.node);
+                self.moments.add(observation, "note", text);
             }
         }
     }
@@ -249,11 +252,10 @@ impl Timeline {
     fn observe_reasons(&mut self, observation: &Observation<'_>) {
         let is_about_leader =
             |reason: &str| reason.split(' ').next().is_some_and(|node| observation.state.is_leader(node));
+        let notable_phrases =
+            [IGNORES_TEXT, PROPOSES_AGAIN_TEXT, PROPOSES_NO_OP_TEXT, APPENDS_NO_OP_TEXT, TOO_FEW_TEXT, " read "];
         for reason in observation.reasons {
-            let is_notable =
-                [IGNORES_TEXT, AGAIN_TEXT, PROPOSES_NO_OP_TEXT, APPENDS_NO_OP_TEXT, TOO_FEW_TEXT, " read "]
-                    .iter()
-                    .any(|phrase| reason.contains(phrase));
+            let is_notable = notable_phrases.iter().any(|phrase| reason.contains(phrase));
             if is_notable || (reason.contains(SKIPS_TEXT) && is_about_leader(reason)) {
                 self.moments.add(observation, "note", reason.clone());
             }
@@ -263,7 +265,8 @@ impl Timeline {
             if let Some((node, read)) = output.split_once(REJECTED_READ_PREFIX) {
                 self.moments.add(observation, "note", format!("{} rejects {}.", node.trim(), read.trim()));
             }
-            if let Some((node, value)) = output.trim().split_once(" learned ").filter(|_| !observation.is_leader_based)
+            if !observation.is_leader_based
+                && let Some((node, value)) = output.trim().split_once(" learned ")
             {
                 self.moments.add(observation, "answer", format!("{node} learns {value}."));
             }
@@ -274,7 +277,6 @@ impl Timeline {
     fn observe_clients(&mut self, observation: &Observation<'_>) {
         for client in &observation.state.clients {
             let name = client.name;
-            let is_unpartitioned = client.side == observation.state.connectivity.nodes;
             match self.scheduler.observe(client, &self.last_state, observation) {
                 Some(ClientEvent::Sent(sent)) if !observation.state.connectivity.can_choose(sent.node) => {
                     let command = &sent.text;
@@ -288,6 +290,7 @@ impl Timeline {
                     if is_timeout && self.working_leader == Some(sent.node) {
                         self.start_outage(self.scheduler.stalled_since(name).unwrap_or(observation.time));
                     }
+
                     let command = &sent.text;
                     let node = sent.node;
                     let text = format!("Client {name} has had no response to {command}, so it retries with {node}.");
@@ -297,23 +300,34 @@ impl Timeline {
                 Some(ClientEvent::Completed { command: sent, total_wait })
                     if self.working_leader == Some(sent.node) =>
                 {
-                    if let Some(outage) = self.ongoing_outage() {
-                        outage.ended = Some(observation.time);
-                        let duration = observation.time - outage.since;
-                        let response = if is_unpartitioned {
-                            "a response again".to_owned()
-                        } else {
-                            format!("a response from {}", sent.node)
-                        };
-                        let text = format!("Client {name} gets {response} after an outage of {duration} ms.");
-                        self.moments.add_turning_point(observation, "answer", text);
-                    } else if let Some(millis) = total_wait {
-                        let text = format!("Client {name} gets the response to {} after {millis} ms.", sent.text);
-                        self.moments.add(observation, "answer", text);
-                    }
+                    self.observe_response(observation, client, sent, total_wait);
                 }
                 Some(ClientEvent::Sent(_) | ClientEvent::Completed { .. }) | None => {}
             }
+        }
+    }
+
+    /// Announces the working leader's response to `sent` if it ends an outage or if the client had to retry.
+    fn observe_response(
+        &mut self,
+        observation: &Observation<'_>,
+        client: &ClientState,
+        sent: &SentCommand,
+        total_wait: Option<u32>,
+    ) {
+        let name = client.name;
+        if let Some(outage) = self.ongoing_outage() {
+            outage.ended = Some(observation.time);
+            let duration = observation.time - outage.since;
+
+            let is_partitioned = client.side != observation.state.connectivity.nodes;
+            let response =
+                if is_partitioned { format!("a response from {}", sent.node) } else { "a response again".to_owned() };
+            let text = format!("Client {name} gets {response} after an outage of {duration} ms.");
+            self.moments.add_turning_point(observation, "answer", text);
+        } else if let Some(millis) = total_wait {
+            let text = format!("Client {name} gets the response to {} after {millis} ms.", sent.text);
+            self.moments.add(observation, "answer", text);
         }
     }
 
@@ -348,11 +362,10 @@ impl Timeline {
         self.outages.back_mut().filter(|outage| outage.ended.is_none())
     }
 
-    /// Starts an outage at the time `since`, unless one is already ongoing.
-    fn start_outage(&mut self, since: u32) {
+    fn start_outage(&mut self, start_time: u32) {
         if self.ongoing_outage().is_none() {
             self.needless_before_outage = self.needless_count;
-            push_bounded(&mut self.outages, Outage { since, noticed: None, elected: None, ended: None });
+            push_bounded(&mut self.outages, Outage { since: start_time, noticed: None, elected: None, ended: None });
         }
     }
 }
@@ -361,9 +374,11 @@ impl Timeline {
 /// is safe.
 fn describe_rival_leaders(observation: &Observation<'_>) -> Option<String> {
     let (newest, older) = observation.state.leaders.split_last().filter(|(_, older)| !older.is_empty())?;
+
     let leader_names: Vec<String> = older.iter().chain([newest]).map(|leader| leader.node.to_string()).collect();
     let quantifier = if leader_names.len() == 2 { "both" } else { "all" };
     let rivalry = format!("{} {quantifier} believe that they are the leader.", join_list(&leader_names, "and"));
+
     if !observation.is_correct {
         return Some(rivalry);
     }
@@ -371,6 +386,7 @@ fn describe_rival_leaders(observation: &Observation<'_>) -> Option<String> {
     let node = newest.node;
     let ballot = &newest.ballot_text;
     let quorum = observation.state.connectivity.quorum_noun();
+
     // Raft's terms are written as `t1`, `t2` and so on.
     let action = if ballot.starts_with('t') { "reached its term" } else { "promised its ballot" };
     Some(format!(

@@ -29,9 +29,10 @@ impl Timestamp {
         let mut fields = comment.split(", ");
         let mut next_millis = |label| fields.next()?.strip_prefix(label)?.strip_suffix(" ms")?.parse::<u32>().ok();
 
-        let millis = next_millis("")?.min(MAX_TIME_MS);
+        let time = next_millis("")?.min(MAX_TIME_MS);
         let settings = next_millis("timeout ").zip(next_millis("delay "));
-        Some(Self { time: millis, timing: settings.map(|(timeout, delay)| Timing { timeout, delay }.clamped()) })
+        let timing = settings.map(|(timeout, delay)| Timing { timeout, delay }.clamped());
+        Some(Self { time, timing })
     }
 }
 

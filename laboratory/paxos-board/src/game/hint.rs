@@ -11,9 +11,9 @@ use crate::{
 };
 
 impl<V: Decree> Game<V> {
-    /// Returns the hint for the current state. `next` is the next command, or `None` if nothing more will happen on its
-    /// own. `held` lists the messages that the student is holding back.
-    pub(super) fn hint(&self, next: Option<&str>, held: &[String]) -> String {
+    /// Returns the hint for the current state. `next_command` is `None` if nothing more will happen on its own. `held`
+    /// lists the messages that the student is holding back.
+    pub(super) fn hint(&self, next_command: Option<&str>, held: &[String]) -> String {
         if self.position() == 0 {
             return self.kind.opening_hint();
         }
@@ -28,7 +28,7 @@ impl<V: Decree> Game<V> {
             );
         }
 
-        let Some(next) = next else { return self.idle_hint(held) };
+        let Some(next_command) = next_command else { return self.idle_hint(held) };
         if let Some(explanation) = self.explain_new_proposal() {
             return explanation;
         }
@@ -39,19 +39,18 @@ impl<V: Decree> Game<V> {
             }
             _ => String::new(),
         };
-        crash_note + &self.describe_next_step(next)
+        crash_note + &self.describe_next_step(next_command)
     }
 
-    /// Describes the command `next` in the light of the cluster's current state.
-    fn describe_next_step(&self, next: &str) -> String {
-        if let Some(message) =
-            self.envelopes().into_iter().find(|envelope| next == format!("deliver {}", envelope.name))
-        {
+    /// Describes `next_command` in the light of the cluster's current state.
+    fn describe_next_step(&self, next_command: &str) -> String {
+        let envelopes = self.envelopes();
+        if let Some(message) = envelopes.iter().find(|envelope| next_command == format!("deliver {}", envelope.name)) {
             return format!("{}. Deliver this message to {}, or pick another one first.", message.says, message.to);
         }
 
         let members = self.cluster.setting().quorums.members();
-        if let Some(node) = members.iter().find(|node| next == format!("sync {node}")) {
+        if let Some(node) = members.iter().find(|node| next_command == format!("sync {node}")) {
             let unsent = self.cluster.awaiting_sync(node).into_iter().next();
             let unsent_note =
                 unsent.map(|outgoing| format!("It will send “{}” once its disk has synced. ", outgoing.message));
@@ -61,15 +60,16 @@ impl<V: Decree> Game<V> {
             );
         }
 
-        let is_leader_timing_out =
-            |node: &NodeId| self.cluster.leader_ballot(*node).is_some() && next == format!("fire {node} Election");
+        let is_leader_timing_out = |node: &NodeId| {
+            self.cluster.leader_ballot(*node).is_some() && next_command == format!("fire {node} Election")
+        };
         if let Some(leader) = members.iter().find(is_leader_timing_out) {
             return format!(
                 "Next, the leader {leader}'s Election timer fires. It steps down if too few nodes have replied to it."
             );
         }
 
-        describe_command(next)
+        describe_command(next_command)
     }
 
     /// Explains a proposer's choice of value, if it started proposing during the last command.
@@ -115,49 +115,50 @@ impl<V: Decree> Game<V> {
             return self.hint_after_decision(node, value);
         }
 
-        if self.observer.voters.configuration().is_some_and(|configuration| configuration.old.is_some()) && is_correct {
+        let is_changing_voters = self.observer.voters.configuration().is_some_and(|config| config.old.is_some());
+        if is_changing_voters && is_correct {
             return "The membership change hasn't settled yet. Fire the leader's Heartbeat timer so that it finds out \
                     which nodes have the old slots. If there is no leader, ask a voter to lead."
                 .to_owned();
         }
 
+        let proposer_needs: String =
+            members.iter().filter_map(|node| Some(format!("{node} needs {}. ", self.missing_replies(node)?))).collect();
+        format!("No message can be delivered. {proposer_needs}You can {}.", join_list(&self.idle_options(), "or"))
+    }
+
+    /// Lists what a student can do to get an idle cluster moving again.
+    fn idle_options(&self) -> Vec<String> {
+        let members = self.cluster.setting().quorums.members();
         let is_up = |node: &NodeId| self.cluster.is_up(*node);
         // A link can be healed only if it is cut.
         let is_cut = |(from, to): &(NodeId, NodeId)| self.cluster.obstacle(&Choice::Heal(*from, *to)).is_none();
         let blocking_link = self.cluster.network().iter().map(|(packet, _)| (packet.from, packet.to)).find(is_cut);
         let has_timers = members.iter().any(|node| !self.cluster.timers(node).is_empty());
+
         let options = [
             has_timers.then(|| "run the clock to let the timers fire".to_owned()),
             members.iter().find(is_up).map(|node| format!("give {node} a request")),
             members.iter().find(|node| !is_up(node)).map(|node| format!("restart {node}")),
             blocking_link.map(|(from, to)| format!("heal the link {from} → {to}")),
         ];
-        let options: Vec<String> = options.into_iter().flatten().collect();
-
-        let proposer_needs =
-            members.iter().filter_map(|node| Some(format!("{node} needs {}. ", self.missing_replies(node)?)));
-        format!(
-            "No message can be delivered. {}You can {}.",
-            proposer_needs.collect::<String>(),
-            join_list(&options, "or")
-        )
+        options.into_iter().flatten().collect()
     }
 
     /// Suggests what to try once `learner` has learned the chosen value in a single-decree protocol.
     fn hint_after_decision(&self, learner: NodeId, value: &str) -> String {
-        if let Some(ProposeRequest { node, value: requested, had_learned, position: requested_at, .. }) =
+        if let Some(ProposeRequest { node, value: requested, had_learned, position: request_position, .. }) =
             &self.observer.proposers.last_request
         {
-            if *had_learned && *requested_at == self.position() {
+            if *had_learned && *request_position == self.position() {
                 return format!(
                     "{node} has already learned {value}, so it doesn't propose anything. {}",
                     self.suggest_experiment(value)
                 );
             }
 
-            let timer =
-                self.cluster.timers(*node).into_iter().next().filter(|_| self.observer.nodes[node].learned.is_empty());
-            if let Some(timer) = timer {
+            let has_learned = !self.observer.nodes[node].learned.is_empty();
+            if !has_learned && let Some(timer) = self.cluster.timers(*node).first() {
                 let shortfall =
                     self.missing_replies(*node).map_or_else(String::new, |missing| format!("needs {missing} but "));
                 return format!(
@@ -165,8 +166,9 @@ impl<V: Decree> Game<V> {
                 );
             }
 
+            // The node may have had to propose another value instead of the requested one.
             let proposal = self.last_basic_proposal().filter(|proposal| {
-                proposal.node == *node && *requested_at <= proposal.position && proposal.value != *requested
+                proposal.node == *node && *request_position <= proposal.position && proposal.value != *requested
             });
             if let Some(explanation) = proposal.and_then(|proposal| proposal.explain_replacement(requested)) {
                 return explanation;
@@ -180,12 +182,18 @@ impl<V: Decree> Game<V> {
         )
     }
 
-    /// Suggests how a student can try to replace the `chosen` value: have a node that doesn't know the result propose a
-    /// different one.
-    fn suggest_experiment(&self, chosen: &str) -> String {
+    /// Suggests how a student can try to replace the `chosen_value` value: have a node that doesn't know the result
+    /// propose a different one.
+    fn suggest_experiment(&self, chosen_value: &str) -> String {
         let knows_result = |node: &NodeId| self.cluster.is_up(*node) && !self.observer.nodes[node].learned.is_empty();
-        let candidates =
-            self.cluster.setting().quorums.members().iter().filter(|node| self.kind.suggested_value(*node) != chosen);
+        let candidates = self
+            .cluster
+            .setting()
+            .quorums
+            .members()
+            .iter()
+            .filter(|node| self.kind.suggested_value(*node) != chosen_value);
+        // Since `false` sorts first, this prefers a node that doesn't know the result.
         let Some(node) = candidates.min_by_key(knows_result) else { return String::new() };
 
         let propose = format!("ask it to propose {}", self.kind.suggested_value(node));
@@ -199,15 +207,15 @@ impl<V: Decree> Game<V> {
     }
 }
 
-/// Describes the script command `next` from its text alone.
-fn describe_command(next: &str) -> String {
-    match *next.splitn(4, ' ').collect::<Vec<_>>() {
+/// Describes the next script command from its text alone.
+fn describe_command(command: &str) -> String {
+    match *command.splitn(4, ' ').collect::<Vec<_>>() {
         ["sync"] => "Next, all disks sync.".to_owned(),
         ["deliver"] => "Next, all messages that are now in flight arrive.".to_owned(),
         ["stabilize"] => "Next, all disks sync and all messages arrive.".to_owned(),
         ["fire", node, timer] => format!("Next, {node}'s {timer} timer fires."),
         ["request", node, "propose", value] => format!("Next, a client asks {node} to propose {value}."),
         ["drop", from, to, _] => format!("Next, a message from {from} to {to} is lost."),
-        _ => format!("The next step is “{next}”. You can also do something else."),
+        _ => format!("The next step is “{command}”. You can also do something else."),
     }
 }

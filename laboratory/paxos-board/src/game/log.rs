@@ -32,12 +32,10 @@ impl<V: Decree> Game<V> {
         };
         let rows: Vec<Row<'_>> = self.observer.nodes.iter().map(row).collect();
 
-        let chosen_slots = self.observer.decisions().map(|((slot, ..), ..)| *slot);
-        let first_unchosen = self
-            .configuration()
-            .map(|_| chosen_slots.fold(Slot(0), |first, slot| if slot == first { first.next() } else { first }));
+        let first_unchosen = self.configuration().is_some().then(|| self.first_unchosen_slot());
 
-        // With a clock, new slots would soon push a slot with losing votes out of view, so pin it.
+        // With a clock, new slots would soon push a slot in which a minority's votes lost out of view, so pin that
+        // slot.
         let pinned = if self.clock.is_some() && self.observer.narrator.is_some() {
             self.observer.contested_slot(self.connectivity().running)
         } else {
@@ -47,14 +45,25 @@ impl<V: Decree> Game<V> {
         build_table(&self.kind, &rows, &self.observer.voters, first_unchosen, limit, pinned)
     }
 
+    fn first_unchosen_slot(&self) -> Slot {
+        // The decisions are in slot order.
+        let mut slot = Slot(0);
+        for decision in self.observer.decisions() {
+            if decision.proposal.slot == slot {
+                slot = slot.next();
+            }
+        }
+        slot
+    }
+
     /// Describes the clients and their last `limit` calls. Returns `None` unless the example application is running.
     pub(super) fn client_view(&self, limit: usize) -> Option<Client> {
         let application = &self.observer.narrator.as_ref()?.application;
         let state = self.cluster_state();
 
         let caller_view = |client: &ClientState| {
-            application
-                .caller_view(client, state.leader_of(client.side).map(|leader| state.connectivity.can_choose(leader)))
+            let leader_has_quorum = state.leader_of(client.side).map(|leader| state.connectivity.can_choose(leader));
+            application.caller_view(client, leader_has_quorum)
         };
         let callers = state.clients.iter().filter(|client| !client.has_left()).map(caller_view).collect();
 
@@ -68,19 +77,18 @@ impl<V: Decree> Game<V> {
         let connectivity = self.connectivity();
 
         let as_leader = |node: NodeId| {
-            let ballot = self
-                .cluster
-                .leader_ballot(node)
-                .filter(|_| narrator.is_some_and(|narrator| narrator.is_serving(node)))?;
-            Some(Leader { node, ballot, ballot_text: self.kind.format_ballot(ballot) })
+            let ballot = self.cluster.leader_ballot(node)?;
+            let is_serving = narrator?.is_serving(node);
+            is_serving.then(|| Leader { node, ballot, ballot_text: self.kind.format_ballot(ballot) })
         };
         let mut leaders: Vec<Leader> = connectivity.running.iter().filter_map(as_leader).collect();
         leaders.sort_by_key(|leader| leader.ballot);
 
-        let clients = narrator
-            .zip(self.suggested_node())
-            .map(|(narrator, node)| narrator.application.place_clients(&connectivity.sides(), node));
-        ClusterState { connectivity, leaders, clients: clients.unwrap_or_default() }
+        let clients = match narrator.zip(self.suggested_node()) {
+            Some((narrator, node)) => narrator.application.place_clients(&connectivity.sides(), node),
+            None => Vec::new(),
+        };
+        ClusterState { connectivity, leaders, clients }
     }
 
     /// Returns the best node to send a request to: the newest running leader, or else any running node.

@@ -10,15 +10,15 @@ impl<V: Decree> Game<V> {
     /// Returns the membership after all chosen changes. Returns `None` if there is nothing to show, because the page
     /// offers no changes and none has been chosen.
     pub(super) fn configuration(&self) -> Option<&Configuration> {
-        self.observer
-            .voters
-            .configuration()
-            .filter(|config| self.offers_membership_changes || config.members.number > 0)
+        let config = self.observer.voters.configuration()?;
+        let has_changed = config.members.number > 0;
+        (self.offers_membership_changes || has_changed).then_some(config)
     }
 
     /// Describes the current voters and quorums, omitting the final full stop.
     pub(super) fn describe_quorums(&self) -> String {
         let Some(config) = self.configuration() else { return describe_quorum_sizes(&self.cluster.setting().quorums) };
+
         let voters = list_nodes(config.members.voters());
         match config.old.zip(config.switch()) {
             Some((old_quorums, first_slot)) => {
@@ -55,14 +55,17 @@ impl<V: Decree> Game<V> {
         let Some(config) = config else { return Vec::new() };
 
         let running = self.cluster.setting().quorums.members().iter().filter(|node| self.cluster.is_up(*node));
-        let leader = running.filter_map(|node| Some((self.cluster.leader_ballot(node)?, node))).max();
+        let newest_leader = running.filter_map(|node| Some((self.cluster.leader_ballot(node)?, node))).max();
+        let leader = newest_leader.map(|(_, node)| node);
+
+        let command_for = |goal: Goal| -> Result<String, String> {
+            let change = goal.next(config).map_err(|rejection| rejection.to_string())?;
+            let (mut change, leader) = change.zip(leader).ok_or("there is no leader, so ask a voter to lead first")?;
+            change.addresses.clear(); // simulated nodes don't need addresses
+            Ok(format!("request {leader} propose {change}"))
+        };
         let request = |name, description, goal: Goal| {
-            let command = goal.next(config).map_err(|rejection| rejection.to_string()).and_then(|change| {
-                let (mut change, (_, leader)) =
-                    change.zip(leader).ok_or("there is no leader, so ask a voter to lead first")?;
-                change.addresses.clear(); // simulated nodes don't need addresses
-                Ok(format!("request {leader} propose {change}"))
-            });
+            let command = command_for(goal);
             let why_not = command.clone().err();
             let command = command.unwrap_or_default();
             Request { name, asks: format!("Ask the leader to {description}"), command, value: None, why_not }
@@ -71,6 +74,7 @@ impl<V: Decree> Game<V> {
         let address = config.members.addresses.get(&id).cloned().unwrap_or_else(|| id.to_string());
         let join_goal = Goal { joins: Some((id, address)), ..Goal::default() };
         let remove = request("Remove", format!("remove {id}"), Goal { leaves: Some(id), ..Goal::default() });
+
         if config.members.voters().contains(id) {
             vec![remove]
         } else if config.members.learners.contains(id) {

@@ -1,7 +1,7 @@
 //! Builds the network's part of the view: the messages in flight, the links between nodes, and the sides of a
 //! partition.
 
-use paxos_messages::{Phase, Slot};
+use paxos_messages::Slot;
 use paxos_process::NodeId;
 use paxos_sim::{Choice, Packet};
 
@@ -15,8 +15,8 @@ use crate::{
 impl<V: Decree> Game<V> {
     /// Returns the name by which a script command refers to each message in flight.
     ///
-    /// The name is normally the message's sender, receiver and text. Its index is used instead if an earlier message
-    /// has the same text, or if the script parser would misread the text.
+    /// The name normally consists of the message's sender, receiver and text. Its index is used instead if an earlier
+    /// message has the same name, or if the script parser would misread the text.
     pub(super) fn message_names(&self) -> Vec<String> {
         let full_text = |(packet, _): &(Packet<String>, _)| format!("{} {} {}", packet.from, packet.to, packet.message);
         let texts: Vec<String> = self.cluster.network().iter().map(full_text).collect();
@@ -30,13 +30,17 @@ impl<V: Decree> Game<V> {
 
     /// Describes each message in flight for the page.
     pub(super) fn envelopes(&self) -> Vec<Envelope> {
-        let envelope = |((index, (packet, phase)), name): ((usize, (Packet<String>, Phase)), String)| {
+        let narrator = self.observer.narrator.as_ref();
+        let named_messages = self.cluster.network().into_iter().zip(self.message_names());
+
+        let mut envelopes = Vec::new();
+        for (index, ((packet, phase), name)) in named_messages.enumerate() {
             let text = packet.message;
-            let narrator = self.observer.narrator.as_ref();
             let description = narrator
                 .and_then(|narrator| narrator.describe_message(&text))
                 .unwrap_or_else(|| describe_message(&text).to_owned());
-            Envelope {
+
+            envelopes.push(Envelope {
                 from: packet.from.to_string(),
                 to: packet.to.to_string(),
                 says: format!("{} {description}", packet.from),
@@ -45,10 +49,9 @@ impl<V: Decree> Game<V> {
                 phase: phase.name(),
                 name,
                 why_not: self.cluster.obstacle(&Choice::Deliver(index)),
-            }
-        };
-
-        self.cluster.network().into_iter().enumerate().zip(self.message_names()).map(envelope).collect()
+            });
+        }
+        envelopes
     }
 
     /// Rewrites `command` to refer to its message by the name from [`message_names`](Self::message_names). A script may
@@ -69,7 +72,9 @@ impl<V: Decree> Game<V> {
     /// Returns the current state of the nodes, links and quorums.
     pub(super) fn connectivity(&self) -> Connectivity {
         let initial_quorums = self.cluster.setting().quorums;
-        let quorums = self.configuration().map_or(initial_quorums, |_| self.observer.voters.of_slot(Slot::END));
+        let quorums =
+            if self.configuration().is_some() { self.observer.voters.of_slot(Slot::END) } else { initial_quorums };
+
         // Each protocol has its own rule for when the old voters stop counting, so treat the quorums as unknown during
         // a membership change.
         let is_changing =

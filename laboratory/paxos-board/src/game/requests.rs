@@ -2,7 +2,7 @@
 
 use paxos_process::NodeId;
 
-use super::{Decree, Game};
+use super::{Decree, ExtraButton, Game};
 use crate::{Decides, Kind, Request, Step};
 
 impl<V: Decree> Game<V> {
@@ -10,36 +10,41 @@ impl<V: Decree> Game<V> {
     /// completes the sentence "Ask n1 to …".
     #[must_use]
     pub fn with_button(self, name: &'static str, description: &'static str, request: String) -> Self {
-        Self { extra_button: Some((name, description, request)), ..self }
+        Self { extra_button: Some(ExtraButton { name, description, arguments: request }), ..self }
     }
 
     /// Returns the requests that a student can make to the node `id`, acting as its application.
     pub(super) fn requests(&self, id: NodeId) -> Vec<Request> {
-        let why_not = (!self.cluster.is_up(id)).then(|| format!("{id} is down"));
+        let obstacle = (!self.cluster.is_up(id)).then(|| format!("{id} is down"));
         let request = |name, description: &str, arguments: &str, value: Option<&str>| Request {
             name,
             asks: format!("Ask {id} to {description}"),
             command: format!("request {id} {arguments}"),
             value: value.map(str::to_owned),
-            why_not: why_not.clone(),
+            why_not: obstacle.clone(),
         };
 
-        let number = self.observer.highest_request_number.saturating_add(1);
+        let request_number = self.observer.highest_request_number.saturating_add(1);
         let mut requests = match self.kind {
             Kind { is_store: true, broken_rule, .. } => {
-                // A mutant of the store uses a shorter request syntax. Session 1 is the first session that a client
-                // opens.
+                // A mutant (a deliberately broken version) of the key-value store uses a shorter request syntax.
+                // Session 1 is the first session that a client opens.
                 let [open, append, get] = if broken_rule.is_some() {
-                    ["open".to_owned(), format!("append k {number}. as 1.{number}"), "get k".to_owned()]
+                    ["open".to_owned(), format!("append k {request_number}. as 1.{request_number}"), "get k".to_owned()]
                 } else {
-                    [format!("open {number}"), format!("do 1.{number}.0 append k {number}."), "read get k".to_owned()]
+                    [
+                        format!("open {request_number}"),
+                        format!("do 1.{request_number}.0 append k {request_number}."),
+                        "read get k".to_owned(),
+                    ]
                 };
+
                 let numbered_request = |name, description: &str, arguments| {
-                    request(name, description, &format!("{number} {arguments}"), None)
+                    request(name, description, &format!("{request_number} {arguments}"), None)
                 };
                 vec![
                     numbered_request("Open a session", "open a session", open),
-                    numbered_request("Append to k", &format!("append “{number}.” to the value of k"), append),
+                    numbered_request("Append to k", &format!("append “{request_number}.” to the value of k"), append),
                     numbered_request("Get k", "get the value of k", get),
                 ]
             }
@@ -53,16 +58,13 @@ impl<V: Decree> Game<V> {
                 // Suggest recovering the oldest command that this node has seen but doesn't know to be committed.
                 let uncommitted =
                     self.cluster.memory(id).promises.first().map(|(slot, _)| self.observer.voters.name(*slot));
+                let command_id = uncommitted.as_deref().unwrap_or("c1.1");
+
                 vec![
                     request("Append to x", "append to x", "x append", Some(self.kind.suggested_value(id))),
                     request("Append to y", "append to y", "y append", Some(self.kind.suggested_value(id))),
                     request("Read x", "read x", "x get", None),
-                    request(
-                        "Recover",
-                        "recover the command",
-                        "recover",
-                        Some(uncommitted.as_deref().unwrap_or("c1.1")),
-                    ),
+                    request("Recover", "recover the command", "recover", Some(command_id)),
                     request("Forget", "forget its executed commands", "compact", None),
                 ]
             }
@@ -73,11 +75,11 @@ impl<V: Decree> Game<V> {
             requests.push(request(LEAD_REQUEST_NAME, "lead", "campaign", None));
         }
         if self.kind.keeps_log() && !self.kind.is_store {
-            requests.push(request("Read", "read the log", &format!("read {number}"), None));
+            requests.push(request("Read", "read the log", &format!("read {request_number}"), None));
         }
-        requests.extend(
-            self.extra_button.iter().map(|(name, description, arguments)| request(name, description, arguments, None)),
-        );
+        if let Some(ExtraButton { name, description, arguments }) = &self.extra_button {
+            requests.push(request(name, description, arguments, None));
+        }
         requests.extend(self.membership_requests(id));
         requests
     }
@@ -88,8 +90,8 @@ impl<V: Decree> Game<V> {
         let is_leader = |node: &NodeId| self.cluster.is_up(*node) && self.cluster.leader_ballot(*node).is_some();
         let members = self.cluster.setting().quorums.members();
 
-        // Suggest a first value if a leader hasn't been given one. At the very start, suggest an election if the
-        // protocol needs a leader.
+        // If a leader hasn't been given a value yet, suggest one. At the very start, suggest an election if the
+        // protocol needs a leader, and otherwise the first node's first request.
         let (node, should_campaign) = match members.iter().find(is_leader) {
             Some(leader) if has_leader && self.cluster.has_no_requests() => (leader, false),
             _ if self.position() == 0 => (members.iter().next()?, has_leader),
@@ -98,6 +100,7 @@ impl<V: Decree> Game<V> {
 
         let request =
             self.requests(node).into_iter().find(|request| (request.name == LEAD_REQUEST_NAME) == should_campaign)?;
+
         let with_value = |text: String| match &request.value {
             Some(value) => text + &format!(" {value}"),
             None => text,

@@ -3,14 +3,18 @@
 
 use std::borrow::Cow;
 
-use paxos_process::NodeSet;
+use paxos_messages::Slot;
+use paxos_process::{NodeId, NodeSet};
 use paxos_sim::Choice;
 
 use super::{Decree, Game};
 use crate::{
     Timing,
     clock::{Clock, Observation, PendingWork, ScheduledEvent, ScheduledRequest, Timestamp, without_timestamp},
+    observer::NodeHistory,
 };
+
+const MIN_LAG_SLOTS: u64 = 3;
 
 impl<V: Decree> Game<V> {
     /// Returns this run's clock. If no command has had a timestamp yet, returns a new clock that starts from the
@@ -45,6 +49,7 @@ impl<V: Decree> Game<V> {
         let clock = self.clock_or_new();
         let timing = timing.clamped();
 
+        // Describing the messages is needed only to recognise the held ones.
         let messages = if held.is_empty() { Vec::new() } else { self.envelopes() };
         let is_held = |event| match event {
             ScheduledEvent::Message(index) => {
@@ -98,16 +103,24 @@ impl<V: Decree> Game<V> {
         }
     }
 
-    /// Returns the nodes that are at least three slots behind the most advanced node.
+    /// Returns the nodes that are at least [`MIN_LAG_SLOTS`] behind the most advanced node.
     fn lagging_nodes(&self) -> NodeSet {
-        let furthest = self.observer.nodes.values().map(|history| history.learned_end().0).max().unwrap_or(0);
-        let lagging = self.observer.nodes.iter().filter(|(_, history)| history.learned_end().0 + 3 <= furthest);
-        lagging.map(|(node, _)| *node).collect()
+        let histories = &self.observer.nodes;
+        let Slot(furthest_end) = histories.values().map(NodeHistory::learned_end).max().unwrap_or(Slot(0));
+
+        let is_lagging = |node: &NodeId| {
+            let Slot(end) = histories[node].learned_end();
+            end + MIN_LAG_SLOTS <= furthest_end
+        };
+        histories.keys().copied().filter(is_lagging).collect()
     }
 
     /// Gathers what the timeline needs to know about the last `command`.
     fn observation<'a>(&'a self, clock: &Clock, command: &'a str) -> Observation<'a> {
         let narrator = self.observer.narrator.as_ref();
+        let opened_ballots =
+            self.observer.opened_ballots.iter().map(|(node, ballot)| (*node, self.kind.format_ballot(*ballot)));
+
         Observation {
             time: clock.now,
             position: self.position(),
@@ -116,12 +129,7 @@ impl<V: Decree> Game<V> {
             effects: &self.effects,
             reasons: narrator.map_or(&[], |narrator| &narrator.reasons),
             moved_messages: &self.observer.moved_messages,
-            opened_ballots: self
-                .observer
-                .opened_ballots
-                .iter()
-                .map(|(node, ballot)| (*node, self.kind.format_ballot(*ballot)))
-                .collect(),
+            opened_ballots: opened_ballots.collect(),
             is_leader_based: self.kind.has_leader(),
             has_client: narrator.is_some(),
             is_correct: narrator.is_some_and(|narrator| narrator.is_correct),

@@ -8,8 +8,8 @@ use paxos_process::NodeId;
 
 use crate::phrases::{NO_OP, join_list};
 
-/// The printed form of a Multi-Paxos or Raft message. It starts with the message's kind, which is usually followed by
-/// its ballot or term.
+/// The printed form of a Multi-Paxos or Raft message, such as `Accept b1.1 s0 x`. It starts with the message's kind,
+/// which is usually followed by its ballot or term.
 #[derive(Clone, Copy)]
 pub(super) struct Message<'a> {
     pub(super) text: &'a str,
@@ -41,22 +41,22 @@ impl<'a> Message<'a> {
             Some((first, end)) => parse_slot(first).zip(parse_slot(end)),
             None => parse_slot(word).map(|slot| (slot, slot.next())),
         };
-        range.into_iter().flat_map(|(first, end)| (first.0..end.0).map(Slot))
+        range.into_iter().flat_map(|(Slot(first), Slot(end))| (first..end).map(Slot))
     }
 
     /// Returns the leader's *mark*, the slot below which it reports that every slot is chosen.
     pub(super) fn mark(self) -> Option<Slot> {
-        parse_slot(
-            self.word_after(" chosen below ")
-                .filter(|_| ["Accept", "Heartbeat", "AppendEntries"].contains(&self.kind()))?,
-        )
+        if !["Accept", "Heartbeat", "AppendEntries"].contains(&self.kind()) {
+            return None;
+        }
+        parse_slot(self.word_after(" chosen below ")?)
     }
 
     /// Whether this is a heartbeat. In Raft, that is an `AppendEntries` without any entries.
     pub(super) fn is_heartbeat(self) -> bool {
         // An entry is printed as `VALUE of TERM`, so `nothing of` is an entry whose value happens to be "nothing".
-        self.kind() == "Heartbeat"
-            || (self.kind() == "AppendEntries" && self.word(5) == "nothing" && self.word(6) != "of")
+        let has_no_entries = self.word(5) == "nothing" && self.word(6) != "of";
+        self.kind() == "Heartbeat" || (self.kind() == "AppendEntries" && has_no_entries)
     }
 
     /// Returns the ballot and round number of a heartbeat or a reply to one.
@@ -100,34 +100,46 @@ impl<'a> Message<'a> {
         let ballot = self.word(1);
         Some(match self.kind() {
             "Prepare" => {
-                format!("asks for a promise covering all slots, and for any votes from {} onwards", self.word(3))
+                let first_slot = self.word(3);
+                format!("asks for a promise covering all slots, and for any votes from {first_slot} onwards")
             }
             "Promise" => format!("promises {ballot} and reports {}", self.describe_reported_votes()),
-            "Accept" => match (parse_slot(self.word(2))?, self.without_mark().splitn(4, ' ').nth(3)?) {
-                (slot, NO_OP) => format!("asks for a vote for a no-op, which fills {slot} and changes nothing"),
-                (slot, value) => format!("asks for a vote for {value} in {slot}"),
-            },
+            "Accept" => {
+                let slot = parse_slot(self.word(2))?;
+                let value = self.without_mark().splitn(4, ' ').nth(3)?;
+                if value == NO_OP {
+                    format!("asks for a vote for a no-op, which fills {slot} and changes nothing")
+                } else {
+                    format!("asks for a vote for {value} in {slot}")
+                }
+            }
             "Accepted" => format!("has voted in {}", parse_slot(self.word(2))?),
-            "Learn" => format!("reports that {} is chosen in {}", self.text.splitn(3, ' ').nth(2)?, self.word(1)),
+            "Learn" => {
+                let slot = self.word(1);
+                let value = self.text.splitn(3, ' ').nth(2)?;
+                format!("reports that {value} is chosen in {slot}")
+            }
             "Fetch" if self.word(3).is_empty() => format!("asks for the chosen values from {} onwards", self.word(2)),
             _ if self.is_heartbeat() => {
                 let mark = self.mark().filter(|mark| *mark > Slot(0))?;
                 format!("reports that it is still the leader and that all slots below {mark} are chosen")
             }
-            "AppendEntries" => {
-                let (_, entries) = self.without_mark().split_once(": ")?;
-                let (payload, _last_term) = entries.rsplit_once(" of ")?;
-                match payload {
-                    NO_OP => {
-                        format!("asks the follower to store a no-op, which fills {} and changes nothing", self.word(4))
-                    }
-                    _ if payload.contains(" of t") => {
-                        format!("asks the follower to store entries from {} onwards", self.word(4))
-                    }
-                    value => format!("asks the follower to store {value} in {}", self.word(4)),
-                }
-            }
+            "AppendEntries" => self.describe_entries()?,
             _ => return None,
+        })
+    }
+
+    /// Describes an `AppendEntries` that isn't a heartbeat. Each of its entries is printed as `VALUE of TERM`.
+    fn describe_entries(self) -> Option<String> {
+        let first_slot = self.word(4);
+        let (_, entries) = self.without_mark().split_once(": ")?;
+        let (payload, _last_term) = entries.rsplit_once(" of ")?;
+        let has_several_entries = payload.contains(" of t");
+
+        Some(match payload {
+            NO_OP => format!("asks the follower to store a no-op, which fills {first_slot} and changes nothing"),
+            _ if has_several_entries => format!("asks the follower to store entries from {first_slot} onwards"),
+            value => format!("asks the follower to store {value} in {first_slot}"),
         })
     }
 
@@ -135,6 +147,7 @@ impl<'a> Message<'a> {
     fn describe_reported_votes(self) -> String {
         let describe_vote = |(slot, vote): &(Slot, Vote<String>)| format!("its vote for {} in {slot}", vote.value);
         let votes: Vec<String> = self.reported_votes().iter().map(describe_vote).collect();
+
         match self.word(2).split_once("..") {
             _ if !votes.is_empty() => join_list(&votes, "and"),
             Some((first, "")) => format!("no votes from {first} onwards"),
@@ -165,7 +178,9 @@ fn parse_slot(word: &str) -> Option<Slot> {
 
 /// Parses a ballot such as `b2.1`, or a Raft term such as `t2`. A term becomes a ballot with node 0.
 fn parse_ballot(word: &str) -> Option<Ballot> {
-    let (round, node) =
-        word.strip_prefix('t').map(|term| (term, "0")).or_else(|| word.strip_prefix('b')?.split_once('.'))?;
+    let (round, node) = match word.strip_prefix('t') {
+        Some(term) => (term, "0"),
+        None => word.strip_prefix('b')?.split_once('.')?,
+    };
     Some(Ballot { round: round.parse().ok()?, node: NodeId(node.parse().ok()?) })
 }

@@ -1,13 +1,17 @@
 //! The narrator's explanations of why a node proposes, refuses, learns or waits. Each `explain_…` method returns `None`
 //! if it has nothing to explain.
+//!
+//! A message's *mark* is the slot below which its sender reports that everything is chosen.
 
 use paxos_members::Change;
 use paxos_messages::{Ballot, Slot, Vote};
 use paxos_process::{NodeId, NodeSet};
 use paxos_sim::SlotVoters;
 
-use super::{Narrator, ReportedVote, Trigger, message::Message};
-use crate::phrases::{AGAIN_TEXT, APPENDS_NO_OP_TEXT, IGNORES_TEXT, NO_OP, PROPOSES_NO_OP_TEXT, join_list, list_nodes};
+use super::{Narrator, ReportedVote, TrackedProposal, Trigger, message::Message};
+use crate::phrases::{
+    APPENDS_NO_OP_TEXT, IGNORES_TEXT, NO_OP, PROPOSES_AGAIN_TEXT, PROPOSES_NO_OP_TEXT, join_list, list_nodes,
+};
 
 impl Narrator {
     /// Explains why `node` makes `proposal` in `slot`. `quorum` holds the nodes whose promises elected it.
@@ -30,18 +34,18 @@ impl Narrator {
 
         // If a promise reported a vote in this slot, compare the proposal with the highest such vote. A leader may
         // disregard a promise that is late or incomplete.
-        let is_counted = |(_, reported, voter): &&ReportedVote| {
-            quorum.contains(*voter) || (reported == value && self.is_unrequested())
+        let is_counted = |report: &&ReportedVote| {
+            quorum.contains(report.voter) || (report.value == *value && !self.is_serving_request())
         };
-        if let Some((vote_ballot, reported, voter)) = slot_reports().rfind(is_counted) {
-            let has_higher_vote = slot_reports().any(|(other_ballot, ..)| other_ballot > vote_ballot);
+        if let Some(ReportedVote { ballot: vote_ballot, value: reported, voter }) = slot_reports().rfind(is_counted) {
+            let has_higher_vote = slot_reports().any(|other| other.ballot > *vote_ballot);
             let caveat = if has_higher_vote { format!(" that {node} has counted") } else { String::new() };
             let finding = format!(
                 "The highest-ballot vote for {slot} in the promises{caveat} is {reported} in {vote_ballot} \
                  (from {voter})"
             );
             return Some(if reported == value {
-                format!("{finding}, {so} {node} proposes {value} {AGAIN_TEXT}")
+                format!("{finding}, {so} {node} proposes {value} {PROPOSES_AGAIN_TEXT}")
             } else {
                 format!("{finding}, but {node} proposes {value}.")
             });
@@ -52,6 +56,7 @@ impl Narrator {
         let mut later_reports = reported_votes.range((*ballot, slot.next())..=(*ballot, Slot::END));
         let later_slot = later_reports.next().map(|((_, later_slot), _)| later_slot);
         let switch_slot = voters.configuration().and_then(|config| config.switch()).filter(|first| slot < *first);
+
         Some(match (&self.trigger, later_slot, switch_slot) {
             (Trigger::Command(command), ..) if command == value && value.parse::<Change>().is_ok() => {
                 format!("{node} proposes a membership change in {slot}, like any other command.")
@@ -108,13 +113,14 @@ impl Narrator {
             )),
             Trigger::Message { from, text, .. } if *from == to => {
                 let request = Message::new(text);
-                let refused = request.ballot()?;
-                let promised = message.promised_ballot().filter(|promised| *promised > refused)?;
-                if promised.node == to {
+                let refused_ballot = request.ballot()?;
+                let promised_ballot = message.promised_ballot().filter(|ballot| *ballot > refused_ballot)?;
+                if promised_ballot.node == to {
                     return None; // a delayed message from the same leader isn't worth explaining
                 }
 
-                let [refused, promised] = [refused, promised].map(|ballot| self.kind.format_ballot(ballot));
+                let refused_ballot = self.kind.format_ballot(refused_ballot);
+                let promised_ballot = self.kind.format_ballot(promised_ballot);
                 let verb = if self.kind.name == "raft" { "reached" } else { "promised" };
                 let kind = request.kind();
                 let rule = if kind == "Accept" {
@@ -122,7 +128,9 @@ impl Narrator {
                 } else {
                     ""
                 };
-                Some(format!("{node} has {verb} {promised}, {so} it refuses {to}'s {kind} in {refused}.{rule}"))
+                Some(format!(
+                    "{node} has {verb} {promised_ballot}, {so} it refuses {to}'s {kind} in {refused_ballot}.{rule}"
+                ))
             }
             _ => None,
         }
@@ -151,13 +159,15 @@ impl Narrator {
 
         let (report, ballot) = self.mark_above(node, slot)?;
         let vote_ballot = self.last_votes.get(&(node, slot)).filter(|vote| vote.value == value)?.ballot;
+
         // A correct node may have got the value from a `Learn` instead, so point this out only if a rule may be broken.
-        (!self.is_correct && vote_ballot < ballot).then(|| {
-            format!(
-                "{report}. {node} learns {value} in {slot}, although its vote is from {vote_ballot}, an earlier ballot \
-                 than {ballot}."
-            )
-        })
+        if self.is_correct || vote_ballot >= ballot {
+            return None;
+        }
+        Some(format!(
+            "{report}. {node} learns {value} in {slot}, although its vote is from {vote_ballot}, an earlier ballot \
+             than {ballot}."
+        ))
     }
 
     /// Whether `node` can conclude that `value` is chosen in `slot` from its own vote and the last message's
@@ -174,6 +184,7 @@ impl Narrator {
         let learned = &self.learned_from_mark;
         let (first_slot, _) = learned.first()?;
         let (report, ballot) = self.mark_above(node, *first_slot)?;
+
         let slots = join_list(&learned.iter().map(|(slot, _)| slot.to_string()).collect::<Vec<_>>(), "and");
         let values = join_list(&learned.iter().map(|(_, value)| value.clone()).collect::<Vec<_>>(), "and");
 
@@ -195,8 +206,8 @@ impl Narrator {
             .then(|| (format!("{from} reports that all slots below {mark} are chosen"), ballot))
     }
 
-    /// Explains why a leader has rejected a request as busy. In the labs' log, each such rejection has only one
-    /// possible cause.
+    /// Explains why a leader has rejected a request as busy. In the log that students use in the labs, each such
+    /// rejection has only one possible cause.
     pub(super) fn explain_busy(&self, node: NodeId, voters: &SlotVoters) -> Option<String> {
         let leader = self.nodes.get(&node)?;
         if !leader.is_serving || !self.is_correct || self.kind.name == "raft" {
@@ -213,14 +224,16 @@ impl Narrator {
         };
 
         // A change in one slot sets the voters from `window` slots later, which limits how far a leader can run ahead.
-        let unlearned = Slot(leader.next_to_deliver);
+        let first_unlearned = Slot(leader.next_to_deliver);
         let (last_proposed, _) = leader.proposals.last_key_value()?;
         let next_slot = last_proposed.next();
         let window = voters.configuration()?.members.window;
-        let obstacle = if unlearned.0.checked_add(window) == Some(next_slot.0) {
+        let is_window_full = first_unlearned.0.checked_add(window) == Some(next_slot.0);
+
+        let obstacle = if is_window_full {
             format!(
-                "can't know the voters of {next_slot} until it has learned {unlearned}, which may hold a membership \
-                 change"
+                "can't know the voters of {next_slot} until it has learned {first_unlearned}, which may hold a \
+                 membership change"
             )
         } else if is_lab_log {
             format!("doesn't have promises from a majority of {}", list_nodes(voters.of_slot(next_slot).members()))
@@ -240,7 +253,7 @@ impl Narrator {
         }
 
         message.reported_votes().into_iter().find_map(|(slot, Vote { value, .. })| {
-            let (proposal, _) = self.nodes[node].proposals.get(&slot)?;
+            let proposal = &self.nodes[node].proposals.get(&slot)?.vote;
             (Some(proposal.ballot) == message.ballot() && proposal.value != value).then(|| {
                 format!(
                     "{from}'s promise reports {value} in {slot}, but {node} has already proposed {} there.",
@@ -254,23 +267,23 @@ impl Narrator {
     pub(super) fn explain_waiting(&self, voters: &SlotVoters) -> Option<String> {
         let Trigger::Message { from, to: node, text } = &self.trigger else { return None };
         let message = Message::new(text);
-        let missing = Slot(self.nodes.get(node)?.next_to_deliver);
+        let missing_slot = Slot(self.nodes.get(node)?.next_to_deliver);
 
         // A leader has a quorum for a slot, but is still missing an earlier one.
-        if let Some(slot) = message.voted_slots().find(|slot| *slot > missing) {
+        if let Some(slot) = message.voted_slots().find(|slot| *slot > missing_slot) {
             let (value, voter_names) = self.proposal_with_quorum(*node, slot, voters)?;
             let rule = self.if_correct(" Slots must be executed in order.");
             return Some(format!(
                 "{node} has votes from a quorum ({voter_names}) for {value} in {slot}, but it hasn't executed \
-                 {missing} yet.{rule}"
+                 {missing_slot} yet.{rule}"
             ));
         }
 
         // A follower has been told that a slot is chosen, but its vote in that slot is from an earlier ballot.
-        let (ballot, _) = message.ballot().zip(message.mark()).filter(|(_, mark)| missing < *mark)?;
-        let vote = self.last_votes.get(&(*node, missing)).filter(|vote| vote.ballot < ballot)?;
+        let (ballot, _) = message.ballot().zip(message.mark()).filter(|(_, mark)| missing_slot < *mark)?;
+        let vote = self.last_votes.get(&(*node, missing_slot)).filter(|vote| vote.ballot < ballot)?;
         Some(format!(
-            "{from} reports in {ballot} that {missing} is chosen. {node}'s vote for {} in {} is from an earlier \
+            "{from} reports in {ballot} that {missing_slot} is chosen. {node}'s vote for {} in {} is from an earlier \
              ballot, {} {node} doesn't treat that value as chosen.",
             vote.value,
             vote.ballot,
@@ -291,6 +304,7 @@ impl Narrator {
         let recent_leader = receiver
             .filter(|receiver| receiver.is_within_min_timeout)
             .and_then(|receiver| receiver.followed_leader.as_ref());
+
         let reason = match recent_leader {
             _ if leaders.contains(*node) => "it is the leader itself".to_owned(),
             Some(leader) => {
@@ -309,16 +323,16 @@ impl Narrator {
     /// If `node` has received a quorum of votes for its proposal in `slot`, returns the value and a list of those
     /// voters.
     fn proposal_with_quorum(&self, node: NodeId, slot: Slot, voters: &SlotVoters) -> Option<(&str, String)> {
-        let (proposal, supporters) = self.nodes[&node].proposals.get(&slot)?;
+        let TrackedProposal { vote: proposal, supporters } = self.nodes[&node].proposals.get(&slot)?;
         let counted_voters = supporters.intersection(voters.of_slot(slot).members());
         voters
             .is_quorum(slot, proposal.ballot, counted_voters)
             .then(|| (proposal.value.as_str(), list_nodes(counted_voters)))
     }
 
-    /// Whether the current step was triggered by something other than a client's request.
-    const fn is_unrequested(&self) -> bool {
-        !matches!(self.trigger, Trigger::Command(_) | Trigger::Read(_))
+    /// Whether the current step was triggered by a client's request.
+    const fn is_serving_request(&self) -> bool {
+        matches!(self.trigger, Trigger::Command(_) | Trigger::Read(_))
     }
 
     /// Returns the word that joins an observation to the node's action. Only a correct protocol justifies "so".

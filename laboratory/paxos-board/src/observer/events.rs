@@ -68,35 +68,14 @@ impl<V: Decree> Observer<V> {
                 tracker.take_chain_length(packet);
             }
             Happening::Asked(node, request) => self.on_request::<P>(node, request),
-            Happening::Wrote(node, record) => {
-                let synced = self.syncs_immediately;
-                self.cost.syncs += usize::from(synced && !was_writing);
-
-                let text = record.to_string();
-                // A node that has lost its disk writes this record once it has recovered.
-                if text.starts_with("Recalled ") {
-                    self.lost_disks = self.lost_disks.without(node);
-                }
-                self.node_mut(node).disk.push(Record { text, synced });
-            }
+            Happening::Wrote(node, record) => self.on_wrote(node, record.to_string(), was_writing),
             Happening::Synced(node) => {
                 self.cost.syncs += 1;
                 for record in &mut self.node_mut(node).disk {
                     record.synced = true;
                 }
             }
-            Happening::Crashed(node, lost_records) => {
-                self.last_crash = Some((node, self.position));
-                self.proposers.on_stopped(node);
-
-                let history = self.node_mut(node);
-                history.disk.truncate(history.disk.len() - lost_records);
-                for record in &mut history.disk {
-                    record.synced = true;
-                }
-                history.learned_before_crash.append(&mut history.learned);
-                history.snapshot_end = None;
-            }
+            Happening::Crashed(node, lost_records) => self.on_crash(node, lost_records),
             Happening::Lost(node) => {
                 self.node_mut(node).disk.clear();
                 self.lost_disks.insert(node);
@@ -109,11 +88,39 @@ impl<V: Decree> Observer<V> {
         }
     }
 
+    /// Adds a record to the node's disk. `was_writing` is whether the previous event was also a write, in which case
+    /// the two share a sync.
+    fn on_wrote(&mut self, node: NodeId, text: String, was_writing: bool) {
+        let synced = self.syncs_immediately;
+        self.cost.syncs += usize::from(synced && !was_writing);
+
+        // A node that has lost its disk writes this record once it has recovered.
+        if text.starts_with("Recalled ") {
+            self.lost_disks = self.lost_disks.without(node);
+        }
+        self.node_mut(node).disk.push(Record { text, synced });
+    }
+
+    fn on_crash(&mut self, node: NodeId, lost_records: usize) {
+        self.last_crash = Some((node, self.position));
+        self.proposers.on_stopped(node);
+
+        let history = self.node_mut(node);
+        history.disk.truncate(history.disk.len() - lost_records);
+        for record in &mut history.disk {
+            record.synced = true;
+        }
+
+        history.learned_before_crash.append(&mut history.learned);
+        history.snapshot_end = None;
+    }
+
     /// Records a request from the application of `node`.
     fn on_request<P: Scriptable>(&mut self, node: NodeId, request: &P::Request) {
         let position = self.position;
         let read_number = P::read(request);
         let highest_learned = self.highest_learned.as_ref().map(|(_, evidence)| evidence.clone());
+
         let history = self.node_mut(node);
         if read_number.is_some() {
             history.learned_before_read = highest_learned;

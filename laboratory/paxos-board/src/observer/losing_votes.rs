@@ -23,9 +23,9 @@ impl<V: Decree> Observer<V> {
     /// at most once per slot.
     pub(super) fn explain_losing_votes(&mut self, node: NodeId, slot: Slot, value: &V) {
         let own_losing_votes = self.unchosen_votes(slot).filter(|(_, voters)| voters.contains(node));
-        let Some((loser, voters)) = own_losing_votes.last() else { return };
-        let loser = loser.to_string();
-        let voters = list_nodes(voters);
+        let Some((losing_value, voters)) = own_losing_votes.last() else { return };
+        let losing_value = losing_value.to_string();
+        let voter_names = list_nodes(voters);
 
         let Some(narrator) = &mut self.narrator else { return };
         if !self.losing_votes.explained_slots.insert(slot) {
@@ -34,8 +34,8 @@ impl<V: Decree> Observer<V> {
 
         let (verb, noun) = if self.kind.name == "raft" { ("stored", "copies") } else { ("voted for", "votes") };
         narrator.reasons.push(format!(
-            "{voters} had {verb} {loser} in {slot}, but there were {TOO_FEW_TEXT} {noun} to choose it. {node} now \
-             learns that {value} is chosen in that slot."
+            "{voter_names} had {verb} {losing_value} in {slot}, but there were {TOO_FEW_TEXT} {noun} to choose it. \
+             {node} now learns that {value} is chosen in that slot."
         ));
         self.losing_votes.last_explained = self.highest_learned.as_ref().map(|(highest, _)| (slot, *highest));
     }
@@ -43,16 +43,17 @@ impl<V: Decree> Observer<V> {
     /// Returns the first slot in which one of the `running` nodes holds a losing vote. Once the node has learned the
     /// result, the slot is still returned until a few more slots have been learned.
     pub(crate) fn contested_slot(&self, running: NodeSet) -> Option<Slot> {
-        let &(highest, _) = self.highest_learned.as_ref()?;
-        if let Some((slot, highest_then)) = self.losing_votes.last_explained
-            && highest.0 < highest_then.0 + PINNED_FOR_SLOTS
+        let &(Slot(highest_learned), _) = self.highest_learned.as_ref()?;
+        if let Some((slot, Slot(highest_when_explained))) = self.losing_votes.last_explained
+            && highest_learned < highest_when_explained + PINNED_FOR_SLOTS
         {
             return Some(slot);
         }
 
         let first_losing_slot = |node: NodeId| {
             // A node votes only a few slots ahead of what it has learned, so checking four is enough.
-            let mut slots = (self.nodes[&node].learned_end().0..=highest.0).take(4).map(Slot);
+            let Slot(first_unlearned) = self.nodes[&node].learned_end();
+            let mut slots = (first_unlearned..=highest_learned).take(4).map(Slot);
             slots.find(|slot| self.unchosen_votes(*slot).any(|(_, voters)| voters.contains(node)))
         };
         running.iter().filter_map(first_losing_slot).min()
@@ -61,10 +62,13 @@ impl<V: Decree> Observer<V> {
     /// Returns the values in `slot` that have votes but aren't chosen. There is one item per value and ballot, with its
     /// voters, lowest ballot first.
     fn unchosen_votes(&self, slot: Slot) -> impl Iterator<Item = (&V, NodeSet)> {
-        let slot_votes = move || self.votes.iter().filter(move |((vote_slot, ..), _)| *vote_slot == slot);
-        let is_chosen =
-            move |value: &V| slot_votes().any(|((.., other), votes)| other == value && votes.chosen_position.is_some());
-        slot_votes().filter(move |((.., value), _)| !is_chosen(value)).map(|((.., value), votes)| (value, votes.voters))
+        let slot_votes = move || self.votes.iter().filter(move |(proposal, _)| proposal.slot == slot);
+        let is_chosen = move |value: &V| {
+            slot_votes().any(|(proposal, votes)| proposal.value == *value && votes.chosen_position.is_some())
+        };
+
+        let values_with_voters = slot_votes().map(|(proposal, votes)| (&proposal.value, votes.voters));
+        values_with_voters.filter(move |(value, _)| !is_chosen(value))
     }
 }
 

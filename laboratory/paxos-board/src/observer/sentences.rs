@@ -16,20 +16,20 @@ impl<V: Decree> Observer<V> {
     }
 
     /// Creates the evidence that a value is chosen, naming its voters.
-    pub(crate) fn chosen_evidence(&self, ((slot, ballot, value), voters, position): Decision<'_, V>) -> Evidence {
+    pub(crate) fn chosen_evidence(&self, decision: &Decision<'_, V>) -> Evidence {
+        let Proposal { slot, ballot, value } = decision.proposal;
+        let voter_names = list_nodes(decision.voters);
         let ballot = self.kind.format_ballot(*ballot);
-        let text = format!(
-            "{} voted for {value} in {ballot}, so {value} is chosen{}.",
-            list_nodes(voters),
-            self.slot_suffix(*slot)
-        );
-        Evidence { at: position, ..self.evidence(voters, text) }
+
+        let text =
+            format!("{voter_names} voted for {value} in {ballot}, so {value} is chosen{}.", self.slot_suffix(*slot));
+        Evidence { at: decision.position, ..self.evidence(decision.voters, text) }
     }
 
     /// Creates the evidence that `node` made a proposal in the command at `position`.
     pub(crate) fn proposal_evidence(
         &self,
-        (_, ballot, value): &Proposal<V>,
+        Proposal { ballot, value, .. }: &Proposal<V>,
         (node, position): (NodeId, usize),
     ) -> Evidence {
         let text = format!("{node} has proposed {value} in {}.", self.kind.format_ballot(*ballot));
@@ -44,6 +44,7 @@ impl<V: Decree> Observer<V> {
     /// Returns a sentence, with a leading space, about whose votes count in `slot`. It is empty if every node is an
     /// ordinary voter.
     pub(crate) fn describe_voters(&self, slot: Slot) -> String {
+        // In Egalitarian Paxos, each slot holds a command that one node owns.
         if self.has_owners {
             return format!(
                 " In b0.0, the last vote must come from the command's owner, {}.",

@@ -50,8 +50,8 @@ impl Default for Timing {
 impl Timing {
     /// Clamps both settings to a range in which time always advances and no sum overflows.
     pub(crate) fn clamped(self) -> Self {
-        let [timeout, delay] = [self.timeout, self.delay].map(|millis| millis.clamp(1, 10_000));
-        Self { timeout, delay }
+        let clamp = |millis: u32| millis.clamp(1, 10_000);
+        Self { timeout: clamp(self.timeout), delay: clamp(self.delay) }
     }
 }
 
