@@ -44,7 +44,8 @@ impl Setting {
         self.ranked_leaders(contender, &initial_faults).first().map_or(self.leader, |(_, node)| *node)
     }
 
-    /// Returns the initial members with their ranks, best leader first. The current leader wins a tie.
+    /// Returns the initial members with their ranks, best leader first. Nodes that have a lossy link or appear in
+    /// `faults` come last. Equally good nodes have the same rank, and among them the current leader comes first.
     pub(crate) fn ranked_leaders(&self, contender: &Contender, faults: &[(Time, Fault)]) -> Vec<(LeaderRank, u8)> {
         // `leader=best` is resolved before the setting is validated.
         if self.clone().validated().is_err() {

@@ -104,7 +104,7 @@ impl Setting {
             let is_initial_condition = *at == 0 && !can_halt_cluster(fault);
             let new_time = match at.checked_sub(original.warm_up) {
                 _ if explicit.faults && explicit.warm_up || is_initial_condition => *at,
-                // A fault during the measurement stays within the measurement.
+                // A fault during the measurement keeps its offset from the end of the warm-up, scaled by `stretch`.
                 Some(offset) => warm_up + offset * stretch,
                 // A fault during the warm-up happens no later than its end.
                 None if explicit.faults => (at + warm_up).saturating_sub(original.warm_up),
@@ -328,6 +328,7 @@ impl Setting {
         self.max_election_timeout() + client_timeout.min(MAX_ESTIMATE) + self.estimated_latency()
     }
 
+    /// Returns the longest election timeout, capped at [`MAX_ESTIMATE`].
     fn max_election_timeout(&self) -> Time {
         let (_, max_timeout) = self.timing.election;
         max_timeout.min(MAX_ESTIMATE)

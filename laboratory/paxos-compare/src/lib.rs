@@ -162,6 +162,7 @@ fn run_scenarios(flags: &Run) -> anyhow::Result<ExitCode> {
     Ok(exit_code(&experiments, required_conditions, was_interrupted))
 }
 
+/// The outcome of [`measure_scenarios`].
 struct Measurements {
     experiments: Vec<Experiment>,
     /// The report's validity conditions, such as that the machine was idle. Empty if there is no report.
