@@ -4,8 +4,8 @@
 //! cargo bench -p benches --bench checker
 //! ```
 //!
-//! The simulated cluster has three acceptors and two proposers that want different values. Messages can be reordered or
-//! lost, but no node crashes. Stateright, another model checker, finds the same number of states.
+//! The simulated cluster (a [`World`]) has three acceptors and two proposers with different values. Messages can be
+//! reordered or lost, but no node crashes. Stateright, another model checker, finds the same number of states.
 
 use std::time::Duration;
 
@@ -26,12 +26,14 @@ fn bench_checker(criterion: &mut Criterion) {
     let quorums = Quorums::majority(NodeSet::first(3)).expect("three nodes have majorities");
     let setting = Setting { quorums, disk: Disk::AtOnce, loopback: Loopback::AtOnce };
     let world = World::new(setting, |id| Replica::new(id, quorums));
+
     let proposals = vec![(NodeId(1), Request::Propose('a')), (NodeId(2), Request::Propose('b'))];
     let bounds = Bounds::requests(proposals);
 
     let mut group = criterion.benchmark_group("checker");
     group.throughput(Throughput::Elements(EXPECTED_STATES as u64)).sampling_mode(SamplingMode::Flat).sample_size(10);
     group.warm_up_time(Duration::from_secs(1)).measurement_time(Duration::from_secs(5));
+
     group.bench_function("3 acceptors, 2 proposers", |bencher| {
         bencher.iter(|| {
             let report = check(&world, &bounds, &Limits::default(), |_| {});

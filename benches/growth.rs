@@ -21,8 +21,8 @@ fn main() -> ExitCode {
     let program = Program::new(&target_tmpdir.join(".."), work_dir.path());
 
     let seconds_per_write = |options: String| {
-        let result: Value = serde_json::from_str(&program.load("", &format!("--puts --seconds 2 {options}")))
-            .expect("`kv load` should print JSON");
+        let json = program.load("", &format!("--puts --seconds 2 {options}"));
+        let result: Value = serde_json::from_str(&json).expect("`kv load` should print JSON");
         1.0 / result["operations_per_second"].as_f64().expect("the result should include the throughput")
     };
     let seconds_to_run = |arguments: &str| {
@@ -33,37 +33,41 @@ fn main() -> ExitCode {
 
     // Record a short and a long client history for the linearizability checker.
     for duration_seconds in [1, 10] {
-        program.load(
-            "",
-            &format!("--clients 8 --keys 10 --seconds {duration_seconds} --history history-{duration_seconds}"),
-        );
+        let load_options =
+            format!("--clients 8 --keys 10 --seconds {duration_seconds} --history history-{duration_seconds}");
+        program.load("", &load_options);
     }
 
     println!("Each row shows how much the time and the amount of work grow when n becomes ten times as large.");
     println!("The target is met if the time grows less than {TOLERANCE} times as much as the work.\n");
     println!("{:36} {:>7} {:>10} {:>10} {:>7} {:>7}", "", "n", "µs at n", "µs at 10n", "time ×", "work ×");
+
+    // Each row gives its name, the small input size `n`, and the factor by which the work grows at ten times `n`.
     let mut all_targets_met =
         check_growth("a write, n keys", 2_000, 1, |n| seconds_per_write(format!("--clients 1000 --keys {n}")));
     all_targets_met &=
         check_growth("a write of n bytes", 1_000, 10, |n| seconds_per_write(format!("--clients 64 --value-size {n}")));
     all_targets_met &=
         check_growth("a write, n clients", 100, 1, |n| seconds_per_write(format!("--clients {n} --connections {n}")));
+
     // Writes on the same connection share system calls.
     all_targets_met &= check_growth("a write, 1000 clients, n connections", 100, 10, |n| {
         seconds_per_write(format!("--clients 1000 --connections {n}"))
     });
+
     all_targets_met &= check_growth("checking one call, history of n s", 1, 1, |n| {
-        let history =
-            fs::read_to_string(work_dir.path().join(format!("history-{n}"))).expect("cannot read the history");
+        let history_file = work_dir.path().join(format!("history-{n}"));
+        let history = fs::read_to_string(history_file).expect("cannot read the history");
         seconds_to_run(&format!("kv judge history-{n}")) / history.lines().count() as f64
     });
 
-    for (protocol, preamble, nth_command) in SCRIPT_TEMPLATES {
+    for ScriptTemplate { protocol, preamble, nth_command } in SCRIPT_TEMPLATES {
         all_targets_met &= check_growth(&format!("a script of n commands, {protocol}"), 1_000, 10, |n| {
             let commands: String =
                 (0..n).map(|index| format!("request n1 {} v{index}\nstabilize\n", nth_command(index))).collect();
             let script = format!("protocol {protocol}\nnodes 3\n{preamble}{commands}");
             fs::write(work_dir.path().join("script"), script).expect("cannot write the script");
+
             seconds_to_run("run script --no-diagram")
         });
     }
@@ -89,18 +93,28 @@ fn check_growth(name: &str, n: usize, work_growth: u32, measure_seconds: impl Fn
     is_met
 }
 
-/// A protocol, the opening lines of its script, and a function that returns its nth command without the value.
-type ScriptTemplate = (&'static str, &'static str, fn(usize) -> String);
+/// Describes how to generate a simulator script of any length for one protocol.
+struct ScriptTemplate {
+    protocol: &'static str,
+    preamble: &'static str,
+    /// Returns the command with the given index, without its value.
+    nth_command: fn(usize) -> String,
+}
 
 const SCRIPT_TEMPLATES: [ScriptTemplate; 4] = [
-    ("multi", ELECTION_PREAMBLE, |_| "propose".into()),
-    ("raft", ELECTION_PREAMBLE, |_| "propose".into()),
-    ("cas", "", |_| "x put".into()),
-    // An append returns the whole text, so each text gets only ten appends. Its key is a single character.
-    ("epaxos", "", |index| {
-        format!("{} append", ('一'..).nth(index / 10).expect("there are enough characters for the keys"))
-    }),
+    ScriptTemplate { protocol: "multi", preamble: ELECTION_PREAMBLE, nth_command: |_| "propose".into() },
+    ScriptTemplate { protocol: "raft", preamble: ELECTION_PREAMBLE, nth_command: |_| "propose".into() },
+    ScriptTemplate { protocol: "cas", preamble: "", nth_command: |_| "x put".into() },
+    ScriptTemplate { protocol: "epaxos", preamble: "", nth_command: nth_append },
 ];
+
+/// Returns the Egalitarian Paxos command with this index. An append returns its key's whole text, so each key gets
+/// only ten appends. A key is a single character, so the keys come from the large block of Chinese characters.
+fn nth_append(index: usize) -> String {
+    let key = ('一'..).nth(index / 10).expect("there are enough characters for the keys");
+    format!("{key} append")
+}
+
 const ELECTION_PREAMBLE: &str = "request n1 campaign\nstabilize\n";
 /// The factor by which the time may outgrow the work. It allows for larger inputs fitting less well in the caches. A
 /// quadratic cost would exceed the work by a factor of 10.

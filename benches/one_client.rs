@@ -39,8 +39,8 @@ fn main() {
     let program = Program::new(&target_tmpdir.join(".."), work_dir.path());
 
     let store_throughput = |cluster_options| {
-        let json = program
-            .load(cluster_options, &format!("--clients 1 --puts --value-size 256 --seconds {SECONDS_PER_MEASUREMENT}"));
+        let load_options = format!("--clients 1 --puts --value-size 256 --seconds {SECONDS_PER_MEASUREMENT}");
+        let json = program.load(cluster_options, &load_options);
         let result: Value = serde_json::from_str(&json).expect("`kv load` should print JSON");
         result["operations_per_second"].as_f64().expect("the result should include the throughput")
     };
@@ -54,13 +54,12 @@ fn main() {
     println!("{:20} {:>8}   relative to one, two and three syncs", "", "writes/s");
     for (row, name) in ["one sync", "two syncs", "three syncs", "the store", "with --thrifty"].iter().enumerate() {
         let median = |statistic: &dyn Fn(&[f64; 5]) -> f64| quantile(rounds.iter().map(statistic).collect(), 0.5);
+        let writes_per_second = median(&|rates| rates[row]);
+
         // The first three rows are the bare-bones programs. Express this row's rate as a percentage of each.
         let [of_one_sync, of_two_syncs, of_three_syncs] =
             [0, 1, 2].map(|baseline| median(&|rates| 100.0 * rates[row] / rates[baseline]));
-        println!(
-            "{name:20} {:8.0}   {of_one_sync:3.0}%  {of_two_syncs:3.0}%  {of_three_syncs:3.0}%",
-            median(&|rates| rates[row])
-        );
+        println!("{name:20} {writes_per_second:8.0}   {of_one_sync:3.0}%  {of_two_syncs:3.0}%  {of_three_syncs:3.0}%");
     }
     println!("medians of {ROUNDS} rounds; load average: {}", load_average());
 }
@@ -110,27 +109,27 @@ fn run_leader(
         let into_async = |stream: TcpStream| stream.set_nonblocking(true).and_then(|()| stream.try_into());
         let [first, second] = followers.map(into_async);
         let mut client: tokio::net::TcpStream = into_async(client)?;
-        let mut first = first?;
-        let mut second = second?;
+        let mut first_follower = first?;
+        let mut second_follower = second?;
 
         let mut request = [0; REQUEST_BYTES];
         // The number of requests that each follower has acknowledged.
-        let mut votes = [0_u64; 2];
-        for slot in 1.. {
+        let mut acknowledged = [0_u64; 2];
+        for request_count in 1.. {
             client.read_exact(&mut request).await?;
-            first.write_all(&request).await?;
+            first_follower.write_all(&request).await?;
             if sends_to_both {
-                second.write_all(&request).await?;
+                second_follower.write_all(&request).await?;
             }
 
             if let Some(file) = &mut file {
                 file.write_all(&request).and_then(|()| file.sync_data())?;
             }
 
-            while !votes.contains(&slot) {
+            while !acknowledged.contains(&request_count) {
                 tokio::select! {
-                    vote = first.read_u8() => votes[0] += u64::from(vote?),
-                    vote = second.read_u8() => votes[1] += u64::from(vote?),
+                    ack = first_follower.read_u8() => acknowledged[0] += u64::from(ack?),
+                    ack = second_follower.read_u8() => acknowledged[1] += u64::from(ack?),
                 }
             }
             client.write_u8(1).await?;
@@ -139,10 +138,10 @@ fn run_leader(
     })
 }
 
-/// Appends the leader's requests to `file`, syncs it, and acknowledges each complete request with one byte. Like a real
-/// node, a follower that has fallen behind covers all the requests that have arrived with a single sync.
+/// Appends the leader's requests to `file`, syncs it, and acknowledges each complete request with the byte 1. Like a
+/// real node, a follower that has fallen behind covers all the requests that have arrived with a single sync.
 fn run_follower(mut leader: TcpStream, mut file: File) -> io::Result<()> {
-    let mut buffer = vec![0; 64 * REQUEST_BYTES];
+    let mut buffer = vec![0; MAX_REQUESTS_PER_SYNC * REQUEST_BYTES];
     // The bytes received so far of a request that is still incomplete.
     let mut partial_bytes = 0;
 
@@ -150,7 +149,7 @@ fn run_follower(mut leader: TcpStream, mut file: File) -> io::Result<()> {
         file.write_all(&buffer[..length]).and_then(|()| file.sync_data())?;
 
         let complete_requests = (partial_bytes + length) / REQUEST_BYTES;
-        leader.write_all(&[1; 65][..complete_requests])?;
+        leader.write_all(&[1; MAX_REQUESTS_PER_SYNC + 1][..complete_requests])?;
         partial_bytes = (partial_bytes + length) % REQUEST_BYTES;
     }
     Ok(())
@@ -161,12 +160,14 @@ fn connected_pair() -> (TcpStream, TcpStream) {
     let listener = TcpListener::bind("127.0.0.1:0").expect("cannot listen on 127.0.0.1");
     let client_end = listener.local_addr().and_then(TcpStream::connect).expect("cannot connect to the listener");
     let (server_end, _) = listener.accept().expect("cannot accept the connection");
+
     client_end.set_nodelay(true).and_then(|()| server_end.set_nodelay(true)).expect("cannot set TCP_NODELAY");
     (client_end, server_end)
 }
 
 /// The size of a request: a 256-byte value plus roughly the overhead that the store adds.
 const REQUEST_BYTES: usize = 384;
+const MAX_REQUESTS_PER_SYNC: usize = 64;
 /// How many times each program is measured.
 const ROUNDS: usize = 11;
 const SECONDS_PER_MEASUREMENT: u64 = 1;

@@ -1,4 +1,5 @@
-//! Measures the cost of a step in each role, first for single-decree Paxos and then for Multi-Paxos.
+//! Measures the cost of a step in each role (acceptor, proposer and learner), first for single-decree Paxos and then
+//! for Multi-Paxos.
 //!
 //! ```text
 //! cargo bench --bench roles
@@ -43,13 +44,8 @@ mod single {
             measure(criterion, "acceptor", "prepare, accept, higher ballots", Acceptor::new(), prepares_and_accepts);
         assert_eq!(out.records.len() as u64, EVENT_COUNT);
 
-        let out = measure(
-            criterion,
-            "acceptor",
-            "accept, higher ballots",
-            Acceptor::new(),
-            (1..=EVENT_COUNT).map(accept).collect(),
-        );
+        let accepts = (1..=EVENT_COUNT).map(accept).collect();
+        let out = measure(criterion, "acceptor", "accept, higher ballots", Acceptor::new(), accepts);
         assert_eq!(out.records.len() as u64, EVENT_COUNT);
     }
 
@@ -62,10 +58,8 @@ mod single {
 
         let promise = |node: u8| {
             let vote = Vote { ballot: Ballot { round: 0, node: NodeId(node) }, value: 7 };
-            receive(
-                NodeId(node),
-                Message::Promise { ballot: FIRST_BALLOT, accepted: node.is_multiple_of(2).then_some(vote) },
-            )
+            let accepted = if node.is_multiple_of(2) { Some(vote) } else { None };
+            receive(NodeId(node), Message::Promise { ballot: FIRST_BALLOT, accepted })
         };
 
         let out = measure(criterion, "proposer", "a promise counted", proposer, (1..MAX_NODES).map(promise).collect());
@@ -75,9 +69,9 @@ mod single {
     /// Measures counting votes. The decision requires votes from all nodes, and the last one never arrives.
     pub(super) fn learner(criterion: &mut Criterion) {
         let quorums = Quorums::flexible(NodeSet::first(MAX_NODES), 1, MAX_NODES).expect("these quorums overlap");
-        let votes = (1..MAX_NODES)
-            .map(|node| receive(NodeId(node), Message::Accepted { ballot: FIRST_BALLOT, value: 7 }))
-            .collect();
+        let vote = |node| receive(NodeId(node), Message::Accepted { ballot: FIRST_BALLOT, value: 7 });
+        let votes = (1..MAX_NODES).map(vote).collect();
+
         let out = measure(criterion, "learner", "a vote counted", Learner::new(N1, quorums), votes);
         assert!(out.is_empty());
     }
@@ -101,6 +95,7 @@ mod multi {
     /// Measures proposing commands. The proposer is elected once for all slots, before the measurement starts.
     pub(super) fn proposer(criterion: &mut Criterion) {
         let mut proposer = Proposer::new(N1, majority_of_three(), EVENT_COUNT);
+
         let promise = Message::Promise {
             ballot: FIRST_BALLOT,
             from: Slot(0),
@@ -108,6 +103,7 @@ mod multi {
             chosen: Slot(0),
             accepted: None,
         };
+
         let election = [Event::Request(Request::Campaign), receive(N1, promise.clone()), receive(N2, promise)];
         proposer.step_all(election, &mut Effects::new());
 
@@ -119,7 +115,9 @@ mod multi {
     /// Measures learning commands. A follower takes one step per command, because the next proposal confirms the
     /// previous one. The leader takes three.
     pub(super) fn learner(criterion: &mut Criterion) {
-        let learner = Learner::new(majority_of_three(), 0);
+        let retained_slots = 0;
+        let learner = Learner::new(majority_of_three(), retained_slots);
+
         let proposals = (0..EVENT_COUNT).map(accept).collect();
         let out = measure(criterion, "learner of a log", "a follower: proposal", learner.clone(), proposals);
         assert_eq!(out.outputs.len() as u64, EVENT_COUNT - 1);
@@ -132,10 +130,8 @@ mod multi {
 
     /// Returns n1's proposal for `slot`, sent when all earlier slots are chosen.
     fn accept(slot: u64) -> Event<u64> {
-        receive(
-            N1,
-            Message::Accept { ballot: FIRST_BALLOT, slot: Slot(slot), value: Entry::Command(7), chosen: Slot(slot) },
-        )
+        let slot = Slot(slot);
+        receive(N1, Message::Accept { ballot: FIRST_BALLOT, slot, value: Entry::Command(7), chosen: slot })
     }
 
     fn majority_of_three() -> Quorums {
@@ -163,6 +159,7 @@ fn measure<P: Process + Clone>(
     });
     group.finish();
 
+    // Run once more outside the measurement, because criterion may have skipped this benchmark.
     handle_events(&mut role, &mut events, &mut out);
     out
 }

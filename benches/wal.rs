@@ -1,6 +1,6 @@
 //! Measures the throughput of the write-ahead log in records per second. Each group of records is appended with
-//! `Wal::append` and then synced with `Wal::sync`. As a baseline, the same number of bytes is written to a plain file,
-//! with one write and one sync per group.
+//! `Wal::append` and then synced with `Wal::sync`. As a baseline (`bare`), the same number of bytes is written to a
+//! plain file, with one write and one sync per group.
 //!
 //! ```text
 //! cargo bench -p benches --bench wal              # some seconds, more on a slow disk
@@ -33,10 +33,10 @@ struct Options {
 
 fn main() {
     let options = Options::parse();
-    let (rounds, syncs_per_round) = match (options.bench, options.quick) {
-        (true, false) => (15, 100),
-        (true, true) => (5, 30),
-        (false, _) => (1, 2),
+    let (rounds, syncs_per_round) = match options {
+        Options { bench: true, quick: false } => (15, 100),
+        Options { bench: true, quick: true } => (5, 30),
+        Options { bench: false, .. } => (1, 2),
     };
 
     // Use the target directory, because the system's temporary directory may be held in memory.
@@ -46,8 +46,8 @@ fn main() {
     println!("{:>6} {:>14} {:>14} {:>7}", "group", "wal records/s", "bare records/s", "ratio");
 
     for group_size in [1, 8, 64, 512] {
-        let [wal_rate, bare_rate, ratio] =
-            compare_throughput(&dir.path().join(group_size.to_string()), group_size, rounds, syncs_per_round);
+        let group_dir = dir.path().join(group_size.to_string());
+        let [wal_rate, bare_rate, ratio] = compare_throughput(&group_dir, group_size, rounds, syncs_per_round);
         println!("{group_size:>6} {wal_rate:>14.0} {bare_rate:>14.0} {:>6.1}%", ratio * 100.0);
     }
     println!("load average: {}", load_average());
@@ -80,18 +80,19 @@ fn compare_throughput(dir: &Path, group_size: usize, rounds: usize, syncs_per_ro
     };
 
     let writers: [&mut dyn FnMut(); 2] = [&mut write_wal, &mut write_bare];
-    let mut results = Vec::new();
+    let mut round_results = Vec::new();
     for round in 0..rounds {
         // Alternate between the two after each group, and also alternate which one starts a round.
         let mut times = [Duration::ZERO; 2];
         for turn in 0..2 * syncs_per_round {
-            let writer = (round + turn) % 2;
+            let writer_index = (round + turn) % 2;
             let start = Instant::now();
-            writers[writer]();
-            times[writer] += start.elapsed();
+            writers[writer_index]();
+            times[writer_index] += start.elapsed();
         }
+
         let [wal_rate, bare_rate] = times.map(|time| (group_size * syncs_per_round) as f64 / time.as_secs_f64());
-        results.push([wal_rate, bare_rate, wal_rate / bare_rate]);
+        round_results.push([wal_rate, bare_rate, wal_rate / bare_rate]);
     }
 
     let bare_len = fs::metadata(dir.join("bare")).expect("cannot read the plain file's size").len();
@@ -100,7 +101,8 @@ fn compare_throughput(dir: &Path, group_size: usize, rounds: usize, syncs_per_ro
         bare_len,
         "the log and the plain file should grow by the same number of bytes"
     );
-    [0, 1, 2].map(|column| quantile(results.iter().map(|round| round[column]).collect(), 0.5))
+
+    [0, 1, 2].map(|column| quantile(round_results.iter().map(|round| round[column]).collect(), 0.5))
 }
 
 /// A record of about the same size as a vote.

@@ -1,4 +1,5 @@
-//! A minimal driver that can run any protocol, with no network, disk or clock.
+//! A minimal driver that can run any protocol on one thread. It moves messages between the nodes' inboxes in memory,
+//! and has no network, disk or clock.
 
 use std::hint::black_box;
 
@@ -66,6 +67,7 @@ impl<P: Process<Timer: Timers>> Cluster<P> {
             if self.inboxes.iter().all(Vec::is_empty) {
                 return;
             }
+
             for index in 0..self.nodes.len() {
                 if !self.inboxes[index].is_empty() {
                     self.step_node(index);
@@ -79,6 +81,7 @@ impl<P: Process<Timer: Timers>> Cluster<P> {
     fn step_node(&mut self, index: usize) {
         let from = NodeId(index as u8 + 1);
         let out = &mut self.out;
+
         self.nodes[index].step_all(self.inboxes[index].drain(..), out);
 
         for outgoing in out.sends.drain(..).chain(out.sends_after_sync.drain(..)) {

@@ -27,6 +27,7 @@ impl<Request, Output> Task<Request, Output> {
 }
 
 /// Adds a benchmark called `name` to `group`, which times `task` on a fresh cluster of nodes created by `new_node`.
+/// Starting the nodes isn't timed.
 pub(crate) fn decide<P: Process<Timer: Timers>>(
     group: &mut Group<'_>,
     name: &str,
@@ -35,12 +36,13 @@ pub(crate) fn decide<P: Process<Timer: Timers>>(
     task: Task<P::Request, P::Output>,
 ) {
     let set_up = || Cluster::new(quorums, new_node);
+
     let reach_decision = |cluster: &mut Cluster<P>| {
         for request in &task.requests {
             cluster.submit([request.clone()]);
         }
 
-        // Basic Paxos announces a decision at once, whereas followers only hear of it in their leader's next message.
+        // Basic Paxos announces a decision at once, whereas followers only learn it from their leader's next message.
         let mut heartbeats = 0;
         while !task.is_done(&cluster.outputs) {
             assert!(heartbeats < MAX_HEARTBEATS, "a node never learned the chosen value");
@@ -49,8 +51,8 @@ pub(crate) fn decide<P: Process<Timer: Timers>>(
         }
     };
 
-    group
-        .bench_function(name, |bencher| bencher.iter_batched_ref(set_up, reach_decision, BatchSize::NumIterations(16)));
+    let clusters_per_batch = BatchSize::NumIterations(16);
+    group.bench_function(name, |bencher| bencher.iter_batched_ref(set_up, reach_decision, clusters_per_batch));
 }
 
 /// The task for Basic Paxos and Fast Paxos.

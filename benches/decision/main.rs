@@ -54,6 +54,7 @@ fn main() {
 
     let mut comparisons = decisions(&mut criterion, &results_dir);
     comparisons.extend(commands(&mut criterion, &results_dir));
+
     criterion.final_summary();
     table::print(&comparisons, &results_dir);
 }
@@ -63,8 +64,8 @@ fn decisions(criterion: &mut Criterion, results_dir: &Path) -> Vec<Comparison> {
     let mut comparisons = Vec::new();
     for nodes in [3, 5] {
         let [majority, fast, flexible] = quorum_systems(nodes);
-        let mut group =
-            Group::new(criterion, results_dir, &format!("decision, {nodes} nodes"), nodes, table::FIRST_DECISION);
+        let group_id = format!("decision, {nodes} nodes");
+        let mut group = Group::new(criterion, results_dir, &group_id, nodes, table::FIRST_DECISION);
 
         decide(&mut group, "basic", majority, paxos_basic::Replica::new, first::single());
         decide(&mut group, "multi", majority, multi, first::log());
@@ -86,11 +87,12 @@ fn commands(criterion: &mut Criterion, results_dir: &Path) -> Vec<Comparison> {
     let mut comparisons = Vec::new();
     for (nodes, batch_size) in [(3, 1), (3, 64), (5, 1), (5, 64)] {
         let [majority, fast, flexible] = quorum_systems(nodes);
-        let id_suffix = if batch_size == 1 { String::new() } else { format!(", {batch_size} together") };
-        let workload =
-            if batch_size == 1 { table::SINGLE_WRITE.to_owned() } else { format!("{batch_size} writes at once") };
-        let mut group =
-            Group::new(criterion, results_dir, &format!("command, {nodes} nodes{id_suffix}"), nodes, &workload);
+        let (id_suffix, workload) = match batch_size {
+            1 => (String::new(), table::SINGLE_WRITE.to_owned()),
+            _ => (format!(", {batch_size} together"), format!("{batch_size} writes at once")),
+        };
+        let group_id = format!("command, {nodes} nodes{id_suffix}");
+        let mut group = Group::new(criterion, results_dir, &group_id, nodes, &workload);
 
         let mut writes = Writes { group: &mut group, batch_size };
         writes.measure("basic", majority, |id, quorums| store(OfBasic::new(id, quorums, Options::default())));
@@ -123,11 +125,14 @@ fn flexible_thrifty_name() -> &'static str {
 /// value.
 fn quorum_systems(nodes: u8) -> [Quorums; 3] {
     let members = NodeSet::first(nodes);
-    let systems = [Quorums::majority(members), Quorums::fast(members), Quorums::flexible(members, nodes - 1, 2)];
+    let phase2_size = 2;
+    let phase1_size = nodes - 1; // the smallest size that overlaps every phase-2 quorum
+    let flexible = Quorums::flexible(members, phase1_size, phase2_size);
+
+    let systems = [Quorums::majority(members), Quorums::fast(members), flexible];
     systems.map(|quorums| quorums.expect("these quorums overlap"))
 }
 
-/// Creates a Multi-Paxos replica.
 fn multi<V: Value>(id: NodeId, quorums: Quorums) -> paxos_multi::Replica<V> {
     paxos_multi::Replica::new(id, quorums, Options::default())
 }

@@ -53,19 +53,20 @@ impl<'a> Group<'a> {
             Some(estimates) if old_estimates.as_ref() != Some(&estimates) => {
                 self.comparison.times.push((name.to_owned(), typical_time(&estimates)));
             }
-            Some(_) => self.comparison.has_earlier_results = true,
+            Some(_unchanged) => self.comparison.has_earlier_results = true,
             None => {}
         }
     }
 
     /// Lets criterion draw the group's plot, and returns the results.
     pub(crate) fn finish(self) -> Comparison {
-        let plot = self.directory.join("report").join("violin.svg");
-        let old_plot = fs::read(&plot).ok();
+        let plot_path = self.directory.join("report").join("violin.svg");
+        let old_plot = fs::read(&plot_path).ok();
         self.group.finish();
 
-        let was_drawn = fs::read(&plot).ok() != old_plot;
-        Comparison { plot: was_drawn.then_some(plot), ..self.comparison }
+        let was_drawn = fs::read(&plot_path).ok() != old_plot;
+        let drawn_plot = if was_drawn { Some(plot_path) } else { None };
+        Comparison { plot: drawn_plot, ..self.comparison }
     }
 
     /// Returns the latest saved estimates for the variant `name`. This searches for the name inside the files, because
@@ -73,7 +74,8 @@ impl<'a> Group<'a> {
     fn saved_estimates(&self, name: &str) -> Option<Value> {
         for entry in fs::read_dir(&self.directory).ok()?.flatten() {
             let latest_run = entry.path().join("new");
-            if read_json(&latest_run.join("benchmark.json")).is_some_and(|benchmark| benchmark["function_id"] == name) {
+            let benchmark = read_json(&latest_run.join("benchmark.json"));
+            if benchmark.is_some_and(|benchmark| benchmark["function_id"] == name) {
                 return read_json(&latest_run.join("estimates.json"));
             }
         }

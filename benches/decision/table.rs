@@ -42,7 +42,9 @@ fn print_rows(comparisons: &[&Comparison]) {
         println!("{}", line.trim_end());
     };
 
-    print_row("nodes", "variant", &Vec::from_iter(workloads.iter().map(|workload| workload.to_string())));
+    let headings: Vec<_> = workloads.iter().map(|workload| workload.to_string()).collect();
+    print_row("nodes", "variant", &headings);
+
     for nodes in cluster_sizes {
         for variant in &variants {
             let mut cells = Vec::new();
@@ -51,6 +53,7 @@ fn print_rows(comparisons: &[&Comparison]) {
                     comparisons.iter().find(|candidate| candidate.nodes == nodes && candidate.workload == *workload);
                 cells.push(comparison.map_or_else(String::new, |comparison| format_cell(comparison, variant)));
             }
+
             if cells.iter().any(|cell| !cell.is_empty()) {
                 print_row(&nodes.to_string(), variant, &cells);
             }
@@ -66,11 +69,14 @@ fn format_cell(comparison: &Comparison, variant: &str) -> String {
         Some(baseline) => format!("{:.2}×", time / baseline),
         None => "n/a".to_owned(),
     };
-    format!("{:.2} µs {ratio:>6}", time / 1000.0)
+
+    let microseconds = time / 1000.0;
+    format!("{microseconds:.2} µs {ratio:>6}")
 }
 
 fn print_notes(comparisons: &[&Comparison]) {
     println!("Each time is for one decision or write, and excludes the network and the disk.");
+
     if comparisons.iter().any(|comparison| comparison.workload == FIRST_DECISION) {
         println!("The first decision includes electing a leader, if the protocol has one.");
     }
@@ -84,7 +90,8 @@ fn print_notes(comparisons: &[&Comparison]) {
 
 /// Prints the path of one plot, preferring the single write because it shows the protocols' steady state.
 fn print_plot(comparisons: &[&Comparison], results_dir: &Path) {
-    let comparison = comparisons.iter().find(|candidate| candidate.workload == SINGLE_WRITE).unwrap_or(&comparisons[0]);
+    let single_write = comparisons.iter().find(|candidate| candidate.workload == SINGLE_WRITE);
+    let comparison = single_write.unwrap_or(&comparisons[0]);
     let Some(plot) = &comparison.plot else { return };
 
     if comparisons.iter().any(|comparison| comparison.has_earlier_results) {

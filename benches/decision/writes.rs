@@ -22,16 +22,19 @@ pub(crate) struct Writes<'a, 'b> {
 impl Writes<'_, '_> {
     /// Adds a benchmark called `name`, which times writes on clusters of nodes created by `new_node`.
     pub(crate) fn measure<P: Store>(&mut self, name: &str, quorums: Quorums, new_node: fn(NodeId, Quorums) -> P) {
-        // Criterion asks how long a given number of writes takes. Every cluster performs the same fixed number of
-        // writes, so that the length of its log doesn't depend on its speed.
+        // Criterion asks how long a given number of writes takes. Every cluster performs the same number of writes, so
+        // that the length of its log doesn't depend on its speed, and the total time is scaled to the requested number.
         let time_for_writes = |requested_writes: u64| {
-            let clusters = requested_writes.div_ceil(WRITES_PER_CLUSTER);
+            let cluster_count = requested_writes.div_ceil(WRITES_PER_CLUSTER);
             let mut time = Duration::ZERO;
-            for _ in 0..clusters {
+            for _ in 0..cluster_count {
                 time += time_writes(&mut Cluster::new(quorums, new_node), self.batch_size);
             }
-            time.mul_f64(requested_writes as f64 / (clusters * WRITES_PER_CLUSTER) as f64)
+
+            let performed_writes = cluster_count * WRITES_PER_CLUSTER;
+            time.mul_f64(requested_writes as f64 / performed_writes as f64)
         };
+
         self.group.bench_function(name, |bencher| bencher.iter_custom(time_for_writes));
     }
 }
@@ -64,7 +67,7 @@ fn open_sessions<P: Store>(cluster: &mut Cluster<P>) -> Vec<SessionId> {
     sessions
 }
 
-/// Measures how long it takes for every client to write once.
+/// Measures how long it takes for every client to write once. `sequence` is the write's number within each session.
 fn time_round<P: Store>(
     cluster: &mut Cluster<P>,
     sessions: &[SessionId],
@@ -86,8 +89,8 @@ fn time_round<P: Store>(
 
     let is_write_response =
         |output: &Output| matches!(output, Output::Answer { reply: Reply::Done(Outcome::Wrote(_)), .. });
-    let acknowledged = cluster.outputs[0].iter().filter(|output| is_write_response(output)).count();
-    assert_eq!(acknowledged as u64, CLIENTS, "every write should be acknowledged");
+    let acknowledged_writes = cluster.outputs[0].iter().filter(|output| is_write_response(output)).count();
+    assert_eq!(acknowledged_writes as u64, CLIENTS, "every write should be acknowledged");
 
     for outputs in &mut cluster.outputs {
         outputs.clear();
@@ -122,8 +125,10 @@ fn time_catch_up<P: Store>(cluster: &mut Cluster<P>) -> Duration {
 /// A CASPaxos node neither learns nor executes anything, so this only shows that it has voted for every key.
 fn is_caught_up<P: Store>(cluster: &mut Cluster<P>) -> bool {
     let statuses = collect_statuses(cluster);
-    let n1 = &statuses[0];
-    statuses.iter().all(|node| node.applied == n1.applied && node.digest == n1.digest && node.keys == CLIENTS)
+    let n1_status = &statuses[0];
+    statuses.iter().all(|status| {
+        status.applied == n1_status.applied && status.digest == n1_status.digest && status.keys == CLIENTS
+    })
 }
 
 /// Asks every node for its status, and discards the other outputs.

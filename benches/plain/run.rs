@@ -22,6 +22,7 @@ fn main() -> io::Result<ExitCode> {
     }
     cargo.arg("--target-dir").arg(target_directory).arg("--profile").arg(profile);
     cargo.arg("--").args(env::args_os().skip(1));
+
     exec(cargo)
 }
 

@@ -18,8 +18,8 @@ use std::{
 /// If cargo can't be started.
 pub fn rivals(bench: &str) -> ExitCode {
     let subcommand = if env::args_os().any(|argument| argument == "--bench") { "bench" } else { "test" };
-    let manifest =
-        workspace::root().expect("benches/ is a folder of the workspace").join("laboratory/rivals/Cargo.toml");
+    let workspace_root = workspace::root().expect("benches/ is a folder of the workspace");
+    let manifest = workspace_root.join("laboratory/rivals/Cargo.toml");
     run_cargo(&[subcommand, "--manifest-path", &manifest.to_string_lossy(), "--bench", bench, "--"])
 }
 
@@ -32,7 +32,8 @@ pub fn rivals(bench: &str) -> ExitCode {
 pub fn store(setting: &str) -> ExitCode {
     let compare_command =
         ["run", "--release", "--package", "paxos-cli", "--", "bench", "compare", "--protocols", "multi"];
-    run_cargo(&[&compare_command[..], &["--on", "processes", "--set", "value=256", "--set", setting]].concat())
+    let options = ["--on", "processes", "--set", "value=256", "--set", setting];
+    run_cargo(&[&compare_command[..], &options].concat())
 }
 
 /// Runs cargo with `arguments` followed by this program's own arguments (except `--bench`), and returns its exit code.
@@ -41,5 +42,6 @@ fn run_cargo(arguments: &[&str]) -> ExitCode {
     command.args(arguments).args(env::args_os().skip(1).filter(|argument| argument != "--bench"));
 
     let status = command.status().expect("cannot run cargo");
-    ExitCode::from(status.code().and_then(|code| u8::try_from(code).ok()).unwrap_or(1))
+    let code = status.code().and_then(|code| u8::try_from(code).ok());
+    ExitCode::from(code.unwrap_or(1))
 }

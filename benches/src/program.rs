@@ -1,4 +1,5 @@
-//! An optimised build of the program behind `cargo paxos`, for benchmarks that run it the way users do.
+//! Builds and runs an optimised `paxos-quick`, the program behind `cargo paxos`, for benchmarks that use it as users
+//! do.
 
 use std::{
     env,
@@ -48,8 +49,10 @@ impl Program {
     /// If either command fails.
     pub fn load(&self, cluster_options: &str, load_options: &str) -> String {
         let mut command = self.command(&format!("cluster --stop-with-stdin --json --data store {cluster_options}"));
-        let mut nodes = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("cannot start the cluster");
-        let mut output_lines = BufReader::new(nodes.stdout.take().expect("stdout is piped")).lines();
+        let mut cluster =
+            command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("cannot start the cluster");
+
+        let mut output_lines = BufReader::new(cluster.stdout.take().expect("stdout is piped")).lines();
         assert!(output_lines.next().is_some(), "the cluster exited before it was ready");
 
         // A first write makes sure that the cluster has elected a leader before the load starts.
@@ -57,9 +60,10 @@ impl Program {
         let json = self.run(&format!("kv load --json --cluster store {load_options}"));
 
         // Closing its standard input stops the cluster. Read its remaining output until it exits.
-        drop(nodes.stdin.take());
+        drop(cluster.stdin.take());
         output_lines.for_each(drop);
-        assert!(nodes.wait().expect("cannot wait for the cluster").success(), "the cluster exited with an error");
+        assert!(cluster.wait().expect("cannot wait for the cluster").success(), "the cluster exited with an error");
+
         std::fs::remove_dir_all(self.work_dir.join("store")).expect("cannot remove the cluster's data");
         json
     }

@@ -9,7 +9,8 @@ use std::fs;
 /// If `values` is empty.
 pub fn quantile(mut values: Vec<f64>, fraction: f64) -> f64 {
     values.sort_by(f64::total_cmp);
-    values[((values.len() - 1) as f64 * fraction).round() as usize]
+    let last_index = values.len() - 1;
+    values[(last_index as f64 * fraction).round() as usize]
 }
 
 /// Returns the label that shows whether a target was met or missed.
@@ -17,10 +18,11 @@ pub const fn verdict(is_met: bool) -> &'static str {
     if is_met { "met" } else { "missed" }
 }
 
-/// Returns the machine's load averages, or `unknown`. Results mean little without them, because other programs may have
-/// slowed the benchmark down.
+/// Returns the machine's load averages over 1, 5 and 15 minutes, or `unknown`. They show whether other programs may
+/// have slowed the benchmark down.
 pub fn load_average() -> String {
-    fs::read_to_string("/proc/loadavg")
-        .map(|text| text.split(' ').take(3).collect::<Vec<_>>().join(" "))
-        .unwrap_or_else(|_| String::from("unknown"))
+    match fs::read_to_string("/proc/loadavg") {
+        Ok(text) => text.split(' ').take(3).collect::<Vec<_>>().join(" "),
+        Err(_) => String::from("unknown"),
+    }
 }

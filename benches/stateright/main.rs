@@ -10,19 +10,23 @@
 
 mod model;
 
-use std::{env, path::Path, process::Command, time::Instant};
+use std::{
+    env,
+    path::{Path, PathBuf},
+    process::Command,
+    time::Instant,
+};
 
 use benches::report::{load_average, quantile, verdict};
 use paxos_check::{Bounds, Limits, Verdict, check};
 
 fn main() {
-    // Check the model with two clients, first with correct servers and then with buggy ones.
     assert_eq!(
-        run_our_checker(2, false),
-        (true, 16_668),
+        run_our_checker(2, Servers::Correct),
+        SearchResult { is_linearizable: true, states: 16_668 },
         "the state count should match the test in stateright's example"
     );
-    let (buggy_is_linearizable, _) = run_our_checker(2, true);
+    let buggy_is_linearizable = run_our_checker(2, Servers::Buggy).is_linearizable;
     assert!(!buggy_is_linearizable, "the checker should catch the buggy server");
 
     // Under `cargo test`, which doesn't pass `--bench`, only the checks above run.
@@ -30,17 +34,10 @@ fn main() {
         return;
     }
 
-    let install_dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("stateright");
-    let mut install = Command::new(env!("CARGO"));
-    install.args(["install", "stateright@0.31.0", "--example", "paxos", "--root"]).arg(&install_dir);
-    // Use the same compiler options as this benchmark's profile.
-    install.env("CARGO_PROFILE_RELEASE_LTO", "fat").env("CARGO_PROFILE_RELEASE_CODEGEN_UNITS", "1");
-    assert!(install.status().expect("cannot run cargo").success(), "cannot install stateright's example");
-
+    let example = install_example();
     let mut speedups = Vec::new();
-    let example = install_dir.join("bin/paxos");
     for round in 1..=ROUNDS {
-        let ((is_linearizable, states), our_time) = timed(|| run_our_checker(CLIENTS, false));
+        let (SearchResult { is_linearizable, states }, our_time) = timed(|| run_our_checker(CLIENTS, Servers::Correct));
         let (output, their_time) = timed(|| Command::new(&example).args(["check", &CLIENTS.to_string()]).output());
         let output = String::from_utf8(output.expect("cannot run stateright's example").stdout)
             .expect("the output should be UTF-8");
@@ -65,10 +62,36 @@ fn main() {
     );
 }
 
-/// Searches the model with our checker. Returns whether all histories are linearizable, and the number of states.
-fn run_our_checker(clients: usize, is_buggy: bool) -> (bool, usize) {
-    let report = check(&model::world(clients, is_buggy), &Bounds::requests(Vec::new()), &Limits::default(), |_| {});
-    (report.verdict == Verdict::Holds, report.progress.states)
+/// Installs stateright's Paxos example, and returns the path of its binary.
+fn install_example() -> PathBuf {
+    let install_dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("stateright");
+    let mut install = Command::new(env!("CARGO"));
+    install.args(["install", "stateright@0.31.0", "--example", "paxos", "--root"]).arg(&install_dir);
+    // Use the same compiler options as this benchmark's profile.
+    install.env("CARGO_PROFILE_RELEASE_LTO", "fat").env("CARGO_PROFILE_RELEASE_CODEGEN_UNITS", "1");
+
+    assert!(install.status().expect("cannot run cargo").success(), "cannot install stateright's example");
+    install_dir.join("bin/paxos")
+}
+
+#[derive(PartialEq)]
+enum Servers {
+    Correct,
+    /// The servers ignore the votes reported in phase 1.
+    Buggy,
+}
+
+#[derive(Debug, PartialEq)]
+struct SearchResult {
+    /// Whether every client history is linearizable.
+    is_linearizable: bool,
+    states: usize,
+}
+
+fn run_our_checker(clients: usize, servers: Servers) -> SearchResult {
+    let world = model::world(clients, servers == Servers::Buggy);
+    let report = check(&world, &Bounds::requests(Vec::new()), &Limits::default(), |_| {});
+    SearchResult { is_linearizable: report.verdict == Verdict::Holds, states: report.progress.states }
 }
 
 /// Returns the result of `work` and how many seconds it took.

@@ -39,7 +39,7 @@ pub(crate) struct Server {
     /// The value that this server is proposing, once a client has asked it to write.
     proposal: Option<Client>,
     /// Each server's reply to `Prepare`.
-    promises: [Option<LastVote>; 3],
+    promises: [Option<LastVote>; SERVERS as usize],
     /// The servers that have accepted this server's proposal, with one bit for each ID.
     voters: u8,
     has_learned: bool,
@@ -80,13 +80,14 @@ type LastVote = Option<(Ballot, Client)>;
 impl Server {
     /// Handles a message. The ballot checks are in `ignores`, so only the messages that pass them arrive here.
     fn receive(&mut self, from: NodeId, message: Message, out: &mut EffectsOf<Actor>) {
-        let others = NodeSet::first(3).without(NodeId(self.id));
+        let others = NodeSet::first(SERVERS).without(NodeId(self.id));
         let sender = NodeSet::only(from);
 
         match (message, self.accepted, self.proposal) {
             (Message::Read(client), Some((_, value)), _) => out.send(sender, Message::ReadResult { client, value }),
             (Message::Write(client), ..) => {
                 let (round, _) = self.promised;
+
                 self.proposal = Some(client);
                 self.promised = (round + 1, self.id);
                 self.promises[usize::from(self.id - 1)] = Some(self.accepted);
@@ -96,12 +97,13 @@ impl Server {
                 self.promised = ballot;
                 out.send(sender, Message::Promise(ballot, self.accepted));
             }
-            (Message::Promise(ballot, accepted), _, Some(own_value)) => {
-                self.promises[usize::from(from.0 - 1)] = Some(accepted);
-                if self.promises.iter().flatten().count() == 2 {
+            (Message::Promise(ballot, reported_vote), _, Some(own_value)) => {
+                self.promises[usize::from(from.0 - 1)] = Some(reported_vote);
+                if self.promises.iter().flatten().count() == MAJORITY as usize {
                     // A majority has promised, so propose the value of the highest reported vote, if there is one.
                     let highest_vote = self.promises.iter().flatten().flatten().max().filter(|_| !self.is_buggy);
                     let value = highest_vote.map_or(own_value, |(_, value)| *value);
+
                     self.proposal = Some(value);
                     self.accepted = Some((ballot, value));
                     self.voters |= 1 << self.id;
@@ -115,7 +117,7 @@ impl Server {
             }
             (Message::Accepted(ballot), _, Some(value)) => {
                 self.voters |= 1 << from.0;
-                if self.voters.count_ones() == 2 {
+                if self.voters.count_ones() == MAJORITY {
                     self.has_learned = true;
                     out.send(others, Message::Learn(ballot, value));
                     out.send(NodeSet::only(CLIENTS_NODE), Message::Written(value));
@@ -133,28 +135,29 @@ impl Server {
 
 /// Returns whether the remaining operations can be ordered so that every read returns the most recently written value.
 ///
-/// This is a backtracking search. `ordered` counts each client's operations that are already in the order (first its
-/// write, then its read), and `latest_write` is the value that they leave behind.
-fn is_linearizable(states: &[ClientState], ordered: [u8; MAX_CLIENTS], latest_write: Option<Client>) -> bool {
-    let can_finish_after = |client: usize, written| {
-        let mut extended = ordered;
-        extended[client] += 1;
-        is_linearizable(states, extended, written)
+/// This is a backtracking search. `ordered_counts` counts each client's operations that are already in the order (first
+/// its write, then its read), and `latest_write` is the value that they leave behind.
+fn is_linearizable(states: &[ClientState], ordered_counts: [u8; MAX_CLIENTS], latest_write: Option<Client>) -> bool {
+    let can_finish_after = |client: usize, new_latest_write| {
+        let mut new_counts = ordered_counts;
+        new_counts[client] += 1;
+        is_linearizable(states, new_counts, new_latest_write)
     };
 
+    // The search succeeds once every finished read has a place in the order.
     let has_unordered_read =
         |(state, count): (&ClientState, u8)| matches!(state, ClientState::Done { .. }) && count < 2;
-    if !states.iter().zip(ordered).any(has_unordered_read) {
+    if !states.iter().zip(ordered_counts).any(has_unordered_read) {
         return true;
     }
 
-    states.iter().enumerate().any(|(client, state)| match (ordered[client], state) {
+    states.iter().enumerate().any(|(client, state)| match (ordered_counts[client], state) {
         // The client's write comes next.
         (0, _) => can_finish_after(client, Some(client as Client)),
         // Its read comes next. The read must follow every operation that had finished before it started.
         (1, ClientState::Done { finished_before, value }) => {
             latest_write == Some(*value)
-                && finished_before.iter().zip(ordered).all(|(finished, count)| *finished <= count)
+                && finished_before.iter().zip(ordered_counts).all(|(finished, count)| *finished <= count)
                 && can_finish_after(client, latest_write)
         }
         _ => false,
@@ -170,7 +173,8 @@ impl Process for Actor {
     type Output = ();
 
     fn step(&mut self, event: EventOf<Self>, out: &mut EffectsOf<Self>) {
-        let server_for = |index: Client| NodeSet::only(NodeId(index % 3 + 1));
+        let server_for = |index: Client| NodeSet::only(NodeId(index % SERVERS + 1));
+
         match (self, event) {
             (Self::Server(server), Event::Receive { from, message }) => server.receive(from, message, out),
             (Self::Clients { count, .. }, Event::Start) => {
@@ -194,6 +198,7 @@ impl Process for Actor {
                 if let ClientState::Reading { finished_before } = states[usize::from(client)] {
                     states[usize::from(client)] = ClientState::Done { finished_before, value };
                 }
+
                 if !is_linearizable(&states[..*count], [0; MAX_CLIENTS], None) {
                     out.emit(());
                 }
@@ -209,7 +214,8 @@ impl Process for Actor {
     }
 }
 
-/// Tells the checker which messages an actor would ignore, and turns the clients' output into a violation.
+/// Tells the checker which messages an actor would ignore, and turns the clients' output into a violation. `said`,
+/// `told` and `wanted` translate messages, outputs and requests for the checker's invariants.
 impl Observed for Actor {
     type Decree = ();
 
@@ -253,6 +259,8 @@ impl Observed for Actor {
     }
 }
 
+const SERVERS: u8 = 3;
+const MAJORITY: u32 = 2;
 /// The single process that represents all clients.
 const CLIENTS_NODE: NodeId = NodeId(4);
 const MAX_CLIENTS: usize = 3;

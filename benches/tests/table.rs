@@ -62,9 +62,10 @@ fn filtered_run_omits_earlier_results(results_dir: &Path) {
 
 fn run_without_results_prints_no_table(results_dir: &Path) {
     let load_saved_samples = ["--load-baseline", "first", "--baseline", "first", "--noplot"];
-    for options in
-        [&["--list"][..], &["--test"], &["no such row"], &["--discard-baseline", "--noplot"], &load_saved_samples]
-    {
+    let options_without_results =
+        [&["--list"][..], &["--test"], &["no such row"], &["--discard-baseline", "--noplot"], &load_saved_samples];
+
+    for options in options_without_results {
         let output = run_benchmarks(results_dir, 5, options);
         assert!(table_rows(&output).is_empty() && !output.contains("violin.svg"), "{options:?}:\n{output}");
     }
@@ -73,8 +74,9 @@ fn run_without_results_prints_no_table(results_dir: &Path) {
 /// Checks that `decision` sorts last, because cargo runs a package's benchmarks in alphabetical order.
 fn table_is_last_output_of_cargo_bench() {
     let targets = include_str!("../plain/Cargo.toml").split("[[bench]]").skip(1);
-    let names =
-        targets.filter(|target| !target.contains("bench = false")).filter_map(|target| target.split('"').nth(1));
+    let enabled_targets = targets.filter(|target| !target.contains("bench = false"));
+    // A target's name is its first quoted string.
+    let names = enabled_targets.filter_map(|target| target.split('"').nth(1));
     assert_eq!(names.max(), Some("decision"));
 }
 
@@ -109,6 +111,7 @@ fn report_made_up_times(multi_microseconds: f64) {
     for (nodes, size_factor) in [(3, 1.0), (5, 2.0)] {
         let mut group =
             results::Group::new(&mut criterion, &results_dir, &format!("{nodes} nodes"), nodes, table::SINGLE_WRITE);
+
         for (name, variant_factor) in [("multi", 1.0), ("slow: x/y", 3.0)] {
             let mut nanoseconds = 1000.0 * multi_microseconds * size_factor * variant_factor;
             group.bench_function(name, |bencher| {
@@ -120,6 +123,7 @@ fn report_made_up_times(multi_microseconds: f64) {
                 });
             });
         }
+
         comparisons.push(group.finish());
     }
 

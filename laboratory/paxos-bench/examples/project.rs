@@ -1,4 +1,4 @@
-//! Benchmarks a node written for lab 13 against Multi-Paxos and Raft.
+//! Benchmarks a node written for lab 13, the course's final project, against Multi-Paxos and Raft.
 //!
 //! As an example, this file uses the reference solution. `cargo paxos lab compare` builds it with a student's answer
 //! instead, by removing the `#[path]` attribute.
@@ -38,6 +38,7 @@ impl OwnLog for BatchingNode {
         Self(Adapter::new(Design::of::<project::Replica>(), id, quorums.members()))
     }
 
+    /// Returns the range from which the timer's duration is picked.
     fn length(timer: Timer) -> Option<RangeInclusive<Duration>> {
         Adapter::length(timer)
     }
@@ -62,6 +63,7 @@ impl Process for BatchingNode {
             Event::Request(_) => return,
         };
 
+        // The node's messages, records and timers go straight into `out`. Only its outputs need translating.
         for output in out.inside(|out| self.0.step(event, out)) {
             match output {
                 Output::Chosen { slot, value: Entry::Command(command) } => {

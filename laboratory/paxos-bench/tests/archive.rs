@@ -1,7 +1,7 @@
 //! Tests the [`Archive`], which stores benchmark results in a report's directory. Each command adds its runs to those
 //! of earlier commands, and no result is ever lost.
 //!
-//! A *point* is one protocol with one set of settings, and it has one run for each seed.
+//! A *point* is one protocol with one set of settings. A `Cell` describes it, and it has one run for each seed.
 
 use std::{fs, sync::atomic::AtomicBool};
 
@@ -24,9 +24,12 @@ struct CommandResult {
 /// the `bench` command does.
 fn run_command(archive: &Archive, protocol: &str, change: &str, seeds: std::ops::Range<u64>) -> CommandResult {
     let scenario = scenario("custom").unwrap();
-    let cells = scenario.cells_of(Effort::Quick, &[contender(protocol).unwrap()]);
-    let cells = Question::new(&[change.to_owned()], None).unwrap().points(scenario, cells).unwrap();
-    let mut results = Results::new(cells, Backend::Simulator, seeds.end - seeds.start, false, "");
+    let default_cells = scenario.cells_of(Effort::Quick, &[contender(protocol).unwrap()]);
+    let overrides = Question::new(&[change.to_owned()], None).unwrap();
+    let cells = overrides.points(scenario, default_cells).unwrap();
+
+    let is_full_scenario = false;
+    let mut results = Results::new(cells, Backend::Simulator, seeds.end - seeds.start, is_full_scenario, "");
     archive.resume(scenario, &mut results, &seeds);
 
     let count_runs = |results: &Results| results.points.iter().map(|point| point.runs.len()).sum::<usize>();
@@ -39,7 +42,6 @@ fn run_command(archive: &Archive, protocol: &str, change: &str, seeds: std::ops:
     CommandResult { experiment, new_runs, moved_old_results: moved_to.is_some() }
 }
 
-/// Creates an empty archive in a temporary directory.
 fn empty_archive() -> (TempDir, Archive) {
     let directory = tempfile::tempdir().unwrap();
     let (archive, _) = Archive::open(directory.path()).unwrap();
@@ -56,8 +58,9 @@ fn command_adds_its_runs_to_earlier_ones() {
     let (_directory, archive) = empty_archive();
     assert_eq!(run_command(&archive, "multi", "length=20ms", 0..2).new_runs, 2);
 
-    let second = run_command(&archive, "multi", "length=20ms", 0..3);
-    assert_eq!((second.new_runs, second.experiment.results.points[0].runs.len()), (1, 3), "two runs already existed");
+    let rerun = run_command(&archive, "multi", "length=20ms", 0..3);
+    let total_runs = rerun.experiment.results.points[0].runs.len();
+    assert_eq!((rerun.new_runs, total_runs), (1, 3), "two runs already existed");
 
     run_command(&archive, "multi", "length=20ms", 7..8);
     let saved = saved_results(&archive);
@@ -79,7 +82,8 @@ fn runs_stay_with_their_points() {
     let reordered = run_command(&archive, "multi", "batch=16,1", 1..2).experiment;
     for point in &reordered.results.points {
         let throughputs: Vec<f64> = point.runs.iter().map(|run| run.number(Metric::Answered)).collect();
-        assert!(throughputs.len() == 2 && (throughputs[0] / throughputs[1] - 1.0).abs() < 0.3, "{throughputs:?}");
+        assert_eq!(throughputs.len(), 2, "{throughputs:?}");
+        assert!((throughputs[0] / throughputs[1] - 1.0).abs() < 0.3, "{throughputs:?}");
     }
 }
 
@@ -115,7 +119,8 @@ fn report_from_an_earlier_version_is_moved_aside() {
 
     let (_, moved_to) = Archive::open(directory.path()).unwrap();
     assert_eq!(fs::read_to_string(moved_to.unwrap().join("report.json")).unwrap(), "{}");
-    assert!(directory.path().join("notes.txt").exists() && !directory.path().join("report.json").exists());
+    assert!(directory.path().join("notes.txt").exists());
+    assert!(!directory.path().join("report.json").exists());
 }
 
 #[test]
@@ -142,9 +147,11 @@ fn comparing_two_reports_detects_a_change() {
 fn unmeasured_value_is_an_empty_csv_field() {
     let (directory, archive) = empty_archive();
     run_command(&archive, "cas", "value=100", 0..1);
+
     let saved = saved_results(&archive);
     let machine_speed = Pulse::take(directory.path());
-    write(directory.path(), &saved, &report(&saved, Vec::new(), &[]), (&machine_speed, &machine_speed)).unwrap();
+    let summary = report(&saved, Vec::new(), &[]);
+    write(directory.path(), &saved, &summary, (&machine_speed, &machine_speed)).unwrap();
 
     let runs_csv = fs::read_to_string(directory.path().join("runs.csv")).unwrap();
     let metric_column = 8;
@@ -152,22 +159,25 @@ fn unmeasured_value_is_an_empty_csv_field() {
         let line = runs_csv.lines().find(|line| line.split(',').nth(metric_column) == Some(metric)).unwrap();
         line.split(',').nth(metric_column + 1).unwrap().to_owned()
     };
+
     // CASPaxos has no log slots to vote on, so the time at which a command was chosen is unknown.
     assert_eq!((value_of("chosen_p50"), value_of("fast")), (String::new(), String::new()));
     assert!(value_of("p50").parse::<f64>().unwrap() > 0.0);
 
     for name in ["points", "runs", "regions", "nodes", "timeline"] {
         let table = fs::read_to_string(directory.path().join(name).with_extension("csv")).unwrap();
-        let columns = table.lines().next().unwrap().split(',').count();
-        // Commas between quotes don't separate fields.
-        let count_fields =
-            |line: &str| line.split('"').step_by(2).map(|part| part.matches(',').count()).sum::<usize>() + 1;
-        assert!(
-            table.lines().count() > 1 && table.lines().all(|line| count_fields(line) == columns),
-            "{name}:\n{table}"
-        );
+        let column_count = table.lines().next().unwrap().split(',').count();
+
+        assert!(table.lines().count() > 1, "{name}:\n{table}");
+        assert!(table.lines().all(|line| count_csv_fields(line) == column_count), "{name}:\n{table}");
         assert!(!table.contains("NaN"), "{name}");
     }
+}
+
+/// Counts the fields in a line of CSV. Commas between quotes don't separate fields.
+fn count_csv_fields(line: &str) -> usize {
+    let unquoted_parts = line.split('"').step_by(2);
+    unquoted_parts.map(|part| part.matches(',').count()).sum::<usize>() + 1
 }
 
 /// These results are smaller than a write buffer, so the error appears only when the buffer is flushed.

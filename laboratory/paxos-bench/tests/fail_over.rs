@@ -1,4 +1,5 @@
-//! Compares the simulated failover time after a leader crash with what the election timeouts predict.
+//! Compares the simulated failover time after a leader crash with what the election timeouts predict, and checks that
+//! slow messages alone don't cause an election.
 //!
 //! To print the measurements, run `cargo test -p paxos-bench --test fail_over -- --nocapture`.
 
@@ -32,12 +33,16 @@ fn sorted_gaps(protocol: &str, changes: &str, runs: u64) -> Vec<f64> {
 #[test]
 fn failover_waits_for_the_first_election_timer() {
     let (default_min, default_max) = Timing::LAN.election;
-    let after_disconnect = (0, (default_max - default_min) / 2);
+    let timeout_after_disconnect = (0, (default_max - default_min) / 2);
 
-    for (read_mode, nodes, (min_timeout, max_timeout)) in
-        [("confirmed", 3, after_disconnect), ("confirmed", 5, after_disconnect), ("leased", 3, Timing::LAN.election)]
-    {
+    let cases = [
+        ("confirmed", 3, timeout_after_disconnect),
+        ("confirmed", 5, timeout_after_disconnect),
+        ("leased", 3, Timing::LAN.election),
+    ];
+    for (read_mode, nodes, (min_timeout, max_timeout)) in cases {
         let expected_ms = (min_timeout + (max_timeout - min_timeout) / nodes) as f64 / MILLISECOND as f64;
+
         for protocol in ["multi", "raft"] {
             let gaps = sorted_gaps(protocol, &format!("nodes={nodes} read={read_mode}"), RUNS);
             let mean = gaps.iter().sum::<f64>() / RUNS as f64;
@@ -45,11 +50,10 @@ fn failover_waits_for_the_first_election_timer() {
                 "{protocol:6} {nodes} nodes, reads {read_mode}: {mean:.1} ms without an answer, first timer \
                  {expected_ms:.1} ms"
             );
+
             // The standard error of the mean is below 5 ms.
-            assert!(
-                (expected_ms - 12.0..expected_ms + 18.0).contains(&mean),
-                "{protocol}, {nodes} nodes, reads {read_mode}: {mean}"
-            );
+            let allowed_ms = expected_ms - 12.0..expected_ms + 18.0;
+            assert!(allowed_ms.contains(&mean), "{protocol}, {nodes} nodes, reads {read_mode}: {mean}");
         }
     }
 }
@@ -59,10 +63,14 @@ fn failover_waits_for_the_first_election_timer() {
 fn closed_connections_speed_up_failover_on_slow_links_too() {
     for protocol in ["multi", "raft"] {
         let median_gap = |read_mode| {
-            sorted_gaps(protocol, &format!("network=5ms network.jitter=2ms length=1s read={read_mode}"), 41)[20]
+            let changes = format!("network=5ms network.jitter=2ms length=1s read={read_mode}");
+            let gaps = sorted_gaps(protocol, &changes, 41);
+            gaps[gaps.len() / 2]
         };
+
         let without_leases = median_gap("confirmed");
         let with_leases = median_gap("leased");
+
         println!("{protocol:6} {without_leases:.0} ms without an answer, {with_leases:.0} ms with leases");
         assert!(without_leases < 150.0 && with_leases > 250.0, "{protocol}: {without_leases} and {with_leases} ms");
     }

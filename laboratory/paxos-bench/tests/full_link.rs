@@ -8,24 +8,38 @@ mod common;
 use common::{setting_with, simulate_checked};
 use paxos_bench::SECOND;
 
-/// The number of nodes, the value size in bytes, the bandwidth in Mbit/s and the number of clients. In these cases, a
-/// write queues for 2 to 13 heartbeat intervals.
-const CASES: [(u32, u32, u32, u32); 5] =
-    [(5, 16_000, 100, 40), (5, 4_000, 25, 20), (3, 4_000, 10, 40), (9, 8_000, 50, 15), (5, 4_000, 25, 100)];
+struct Case {
+    nodes: u32,
+    value_bytes: u32,
+    megabits_per_second: u32,
+    clients: u32,
+}
+
+/// In these cases, a write queues for 2 to 13 heartbeat intervals.
+const CASES: [Case; 5] = [
+    Case { nodes: 5, value_bytes: 16_000, megabits_per_second: 100, clients: 40 },
+    Case { nodes: 5, value_bytes: 4_000, megabits_per_second: 25, clients: 20 },
+    Case { nodes: 3, value_bytes: 4_000, megabits_per_second: 10, clients: 40 },
+    Case { nodes: 9, value_bytes: 8_000, megabits_per_second: 50, clients: 15 },
+    Case { nodes: 5, value_bytes: 4_000, megabits_per_second: 25, clients: 100 },
+];
 
 #[test]
 fn leader_saturates_its_link() {
     let mut min_utilisation = f64::MAX;
-    for (nodes, value_bytes, megabits, clients) in CASES {
+    for Case { nodes, value_bytes, megabits_per_second, clients } in CASES {
         // `costs.wire` is the time to transmit 1 kB, or 8,000 bits.
-        let changes = format!("nodes={nodes} value={value_bytes} costs.wire={}us clients={clients}", 8_000 / megabits);
+        let micros_per_kilobyte = 8_000 / megabits_per_second;
+        let changes = format!("nodes={nodes} value={value_bytes} costs.wire={micros_per_kilobyte}us clients={clients}");
         let setting = setting_with(&format!("{changes} workload.keys=20 warm_up=1s length=6s"));
 
         // The leader has to send each value to every follower.
-        let max_rate = f64::from(megabits) * 1e6 / f64::from(8 * value_bytes * (nodes - 1));
+        let bits_per_write = 8 * value_bytes * (nodes - 1);
+        let max_rate = f64::from(megabits_per_second) * 1e6 / f64::from(bits_per_write);
 
         for protocol in ["multi", "thrifty", "flexible", "raft"] {
             let outcome = simulate_checked(protocol, &setting, 1);
+
             // Derive the throughput from the latency by Little's law. Counting responses would need a longer run,
             // because they arrive in large batches.
             let latencies: Vec<_> =

@@ -19,7 +19,9 @@ fn custom_points(changes: &str, faults: Option<&str>) -> Result<Vec<Cell>, Strin
     let changes: Vec<_> = changes.split_whitespace().map(String::from).collect();
     let custom = scenario("custom").unwrap();
     let faults = faults.map(|lines| ("faults".into(), lines.into()));
-    Question::new(&changes, faults)?.points(custom, custom.cells_of(Effort::Quick, &[contender("multi").unwrap()]))
+
+    let default_cells = custom.cells_of(Effort::Quick, &[contender("multi").unwrap()]);
+    Question::new(&changes, faults)?.points(custom, default_cells)
 }
 
 /// Returns the first point's setting. Unlike with `setting_with`, the timeouts and the run's length are adapted as in
@@ -33,15 +35,17 @@ fn custom_setting(changes: &str, faults: Option<&str>) -> Setting {
 #[test]
 fn requests_that_arrive_together_share_their_messages_and_syncs() {
     for (protocol, pipeline) in [("multi", 4), ("multi", 64), ("raft", 64), ("stubborn", 64)] {
-        let run = measure(
-            protocol,
-            &custom_setting(&format!("pipeline={pipeline} network=1ms warm_up=20ms length=100ms"), None),
-        );
-        let [messages, syncs] = [Metric::Messages, Metric::Syncs].map(|metric| 40.0 * run.number(metric));
+        let setting = custom_setting(&format!("pipeline={pipeline} network=1ms warm_up=20ms length=100ms"), None);
+        let run = measure(protocol, &setting);
+
+        let operations_per_slot = 40.0;
+        let [messages, syncs] =
+            [Metric::Messages, Metric::Syncs].map(|metric| operations_per_slot * run.number(metric));
         assert!((3.5..5.0).contains(&messages) && (2.5..3.5).contains(&syncs), "{protocol}: {messages}, {syncs}");
     }
 }
 
+/// A write takes a 2 ms round trip to the leader, n1, plus the round trip to its fastest reachable follower.
 #[test]
 fn leader_waits_only_for_its_fastest_link() {
     for (changes, faults, expected_ms) in [
@@ -55,7 +59,9 @@ fn leader_waits_only_for_its_fastest_link() {
         ("delay=2ms", "0s delay 5ms\n0s loss 100\n20ms heal", 8.0),
     ] {
         let setting = setting_with(&format!("network=1ms clients=1 length=200ms {changes}")).failing(faults).unwrap();
-        let median_ms = percentile(50.0)(&[&measure("multi", &setting)]);
+        let run = measure("multi", &setting);
+
+        let median_ms = percentile(50.0)(&[&run]);
         assert!((median_ms - expected_ms).abs() < 0.1, "{changes} {faults}: {median_ms}");
     }
 }
@@ -65,7 +71,9 @@ fn leader_waits_only_for_its_fastest_link() {
 #[test]
 fn link_drops_the_configured_percentage() {
     let run = measure("cas", &setting_with("network=1ms clients=4 workload.ask=1 workload.private=true loss=1-2:20"));
-    let delivered_fraction = run.did.traffic[1].messages() as f64 / run.did.traffic[2].messages() as f64;
+
+    let [n2_replies, n3_replies] = [1, 2].map(|index| run.did.traffic[index].messages() as f64);
+    let delivered_fraction = n2_replies / n3_replies;
     assert!((0.76..0.84).contains(&delivered_fraction), "{delivered_fraction}");
 }
 
@@ -74,6 +82,7 @@ fn timeouts_and_run_length_adapt_to_the_links() {
     let high_delay = custom_setting("delay=100ms", None);
     assert!(high_delay.timing == Timing::WAN && high_delay.length >= 10 * SECOND);
     assert_eq!(custom_setting("", Some("100ms delay 1 2 1s")).timing, Timing::LAN, "a fault meets the usual timeouts");
+
     assert!(custom_setting("loss=0.1", None).length >= 2 * SECOND);
     assert!(custom_setting("delay=1-2:10s", None).length < 10 * SECOND, "the other links allow very many operations");
     assert!(custom_setting("rate=1000 delay=1-2:100ms", None).workload.clients > 200);

@@ -17,24 +17,28 @@ mod example;
 fn external_protocol_is_measured_and_checked() {
     let protocols: [&'static Contender; 2] = [contender("multi").expect("a protocol"), &example::PRIMARY_BACKUP];
     let cells = scenario("crash").expect("a scenario").cells_of(Effort::Quick, &protocols);
-    let mut results = Results::new(cells, Backend::Simulator, 1, false, "");
+    let is_full_scenario = false;
+    let mut results = Results::new(cells, Backend::Simulator, 1, is_full_scenario, "");
     results.measure(0..1, &AtomicBool::new(false), &|| {});
 
     for point in &results.points {
-        assert!(point.holds() && point.runs[0].verdict.agreement == Some(true), "{}: {}", point.name(), point.why());
+        let has_agreement = point.runs[0].verdict.agreement == Some(true);
+        assert!(point.holds() && has_agreement, "{}: {}", point.name(), point.why());
     }
 
     let for_both_protocols = |panel, statistic_name| {
         protocols.map(|protocol| {
-            results.panel(panel).at(protocol.title, 0.0).expect("a point").number(&statistic(statistic_name))
+            let panel_results = results.panel(panel);
+            let point = panel_results.at(protocol.title, 0.0).expect("a point");
+            point.number(&statistic(statistic_name))
         })
     };
+
     let [multi_median, example_median] = for_both_protocols("follower crashes", "p50");
+    let extra_latency_ms = example_median - multi_median;
+    assert!((0.2..0.3).contains(&extra_latency_ms), "one more sync: {example_median} ms and {multi_median} ms");
+
     let [multi_outage, example_outage] = for_both_protocols("leader crashes", "gap");
-    assert!(
-        (0.2..0.3).contains(&(example_median - multi_median)),
-        "one more sync: {example_median} ms and {multi_median} ms"
-    );
     assert!(
         multi_outage < 600.0 && (1_000.0..1_100.0).contains(&example_outage),
         "{multi_outage} ms and {example_outage} ms"
@@ -65,13 +69,17 @@ fn user_program_accepts_a_schedule_and_prints_json() {
 #[test]
 fn leader_locations_are_ranked_by_mean_client_latency() {
     let network = Network::from_round_trips("a,b,20\na,c,50\nb,c,30\na,d,100\nb,d,110\nc,d,90").expect("round trips");
-    // The nodes are at a, b and c, and the clients at a, c and d.
-    let ranking =
-        placements(contender("raft").expect("a protocol"), &network, &[0, 1, 2], &[0, 2, 3]).expect("a ranking");
+    let node_locations = [0, 1, 2]; // a, b and c
+    let client_locations = [0, 2, 3]; // a, c and d
+    let raft = contender("raft").expect("a protocol");
+    let ranking = placements(raft, &network, &node_locations, &client_locations).expect("a ranking");
 
     let latencies_by_leader: Vec<_> =
         ranking.iter().map(|placement| (&*placement.leader, &placement.latencies[..])).collect();
     let expected: [(_, &[f64]); 3] =
         [("a", &[20.0, 70.0, 120.0]), ("b", &[40.0, 50.0, 130.0]), ("c", &[80.0, 30.0, 120.0])];
-    assert_eq!((&latencies_by_leader[..], ranking[0].mean, ranking[0].slowest), (&expected[..], 70.0, 120.0));
+    assert_eq!(latencies_by_leader, expected);
+
+    let best = &ranking[0];
+    assert_eq!((best.mean, best.slowest), (70.0, 120.0));
 }

@@ -19,8 +19,8 @@ fn run_each_protocol(setting: &Setting, check: impl Fn(&str, &Outcome) + Sync) {
         assert!(outcome.verdict.holds(), "{name}: {:?}", outcome.verdict);
 
         // EPaxos nodes report their state digests only when they are idle, and CASPaxos has no log to compare.
-        let expected_digests = if name == "cas" { None } else { Some(true) };
-        assert!(name == "epaxos" || outcome.verdict.digests == expected_digests, "{name}");
+        let expected_digest_verdict = if name == "cas" { None } else { Some(true) };
+        assert!(name == "epaxos" || outcome.verdict.digests == expected_digest_verdict, "{name}");
         check(name, &outcome);
     };
 
@@ -37,29 +37,29 @@ fn run_each_protocol(setting: &Setting, check: impl Fn(&str, &Outcome) + Sync) {
 fn threads_complete_all_operations_and_count_their_work() {
     // At its end, a run waits for up to eight client timeouts (`patience`). A busy machine needs that long to finish
     // the queued operations.
-    run_each_protocol(
-        &setting_with("rate=500 clients=50 reads=50 read=logged timing.patience=10s"),
-        |name, outcome| {
-            let operations: Vec<_> = outcome.measured_operations().collect();
-            assert!(
-                operations.len() > 300,
-                "{name}: an operation has its due time, also if its client is late: {}",
-                operations.len()
-            );
-            assert!(operations.iter().all(|operation| operation.answered.is_some()), "{name}");
+    let setting = setting_with("rate=500 clients=50 reads=50 read=logged timing.patience=10s");
 
-            // Take the node that has sent the most proposals.
-            let proposals_sent = |node: &&Traffic| {
-                let (count, _bytes) = node.sent["propose"];
-                count
-            };
-            let leader = outcome.did.traffic.iter().max_by_key(proposals_sent).expect("nodes");
-            let (messages, bytes) = leader.sent["propose"];
-            assert!(0 < messages && messages <= bytes, "{name}: {leader:?}");
-            assert!(leader.syncs > 0 && leader.written > 0 && leader.answers > 0, "{name}: {leader:?}");
-            assert!(leader.busy.is_none_or(|cpu_time| cpu_time > 0), "{name}: {leader:?}");
-        },
-    );
+    run_each_protocol(&setting, |name, outcome| {
+        let operations: Vec<_> = outcome.measured_operations().collect();
+        assert!(
+            operations.len() > 300,
+            "{name}: an operation has its due time, also if its client is late: {}",
+            operations.len()
+        );
+        assert!(operations.iter().all(|operation| operation.answered.is_some()), "{name}");
+
+        // Treat the node that has sent the most proposals as the leader.
+        let proposals_sent = |node: &&Traffic| {
+            let (count, _bytes) = node.sent["propose"];
+            count
+        };
+        let leader = outcome.did.traffic.iter().max_by_key(proposals_sent).expect("nodes");
+
+        let (messages, bytes) = leader.sent["propose"];
+        assert!(messages > 0 && messages <= bytes, "{name}: {leader:?}");
+        assert!(leader.syncs > 0 && leader.written > 0 && leader.answers > 0, "{name}: {leader:?}");
+        assert!(leader.busy.is_none_or(|cpu_time| cpu_time > 0), "{name}: {leader:?}");
+    });
 }
 
 #[test]
@@ -82,6 +82,8 @@ fn crash_delays_operations_but_loses_none() {
 fn threads_reject_settings_that_only_the_simulator_supports() {
     let rejection =
         |setting: &Setting| contenders()[0].on_threads(setting, 1).expect_err("threads refuse this").to_string();
-    assert!(rejection(&setting_with("").failing("1s cut 1 2").expect("a fault")).contains("`cut 1 2`"));
+
+    let with_cut_link = setting_with("").failing("1s cut 1 2").expect("a fault");
+    assert!(rejection(&with_cut_link).contains("`cut 1 2`"));
     assert!(rejection(&setting_with("network=regions")).contains("span 3 locations"));
 }

@@ -14,12 +14,10 @@ use paxos_bench::{Costs, Fault, MILLISECOND, Operation, Outcome, Return, SECOND,
 
 /// When the node comes back, two minutes after its crash.
 const RETURN_TIME: Time = 121 * SECOND;
-/// How much data the clients write.
 const WRITTEN_BYTES_PER_SECOND: usize = 200_000;
-/// The higher of the two bandwidths tried for the returning node's link, in bytes per second.
-const FAST_LINK: u64 = 125_000_000;
-/// The lower of the two bandwidths, in bytes per second.
-const SLOW_LINK: u64 = 1_000_000;
+/// The returning node is tested with this link and with the slow one below.
+const FAST_LINK_BYTES_PER_SECOND: u64 = 125_000_000;
+const SLOW_LINK_BYTES_PER_SECOND: u64 = 1_000_000;
 /// A rate, in writes per second, at which the other nodes still have all the values that the returning node is missing.
 const LOW_WRITE_RATE: usize = 8;
 /// A rate, in writes per second, at which the returning node needs a snapshot.
@@ -28,14 +26,15 @@ const HIGH_WRITE_RATE: usize = 25;
 /// Returns the setting for a run in which n3 crashes after one second. `return_events` are the scheduled faults that
 /// bring it back at `RETURN_TIME`, and `scale` multiplies the size of every value.
 fn outage_setting(scale: usize, write_rate: usize, return_events: &[Fault], length: Time) -> Setting {
-    let crash = [(SECOND, Fault::Crash(3))];
     // Each write uses a new key, so a snapshot is as large as the log.
+    let value_bytes = scale * WRITTEN_BYTES_PER_SECOND / write_rate;
     let changes = format!(
         "network=500us workload.arrivals=constant:{write_rate} clients=20 workload.ask=1 workload.keys=10000000 \
-         value={} warm_up=0 length={length}",
-        scale * WRITTEN_BYTES_PER_SECOND / write_rate
+         value={value_bytes} warm_up=0 length={length}"
     );
-    let faults = crash.into_iter().chain(return_events.iter().map(|fault| (RETURN_TIME, fault.clone()))).collect();
+
+    let mut faults = vec![(SECOND, Fault::Crash(3))];
+    faults.extend(return_events.iter().map(|fault| (RETURN_TIME, fault.clone())));
     Setting { costs: Costs::SERVER, faults, ..setting_with(&changes) }
 }
 
@@ -70,20 +69,21 @@ fn violations(
     [max_latency, baseline_latency]: [Time; 2],
 ) -> Vec<&'static str> {
     let has_leader = ["multi", "raft"].contains(&protocol);
+
     // Without a leader, every node receives each new value several times: as a proposal, as a decision and, in Fast
     // Paxos, also with the votes of the other two nodes.
-    let copies = match protocol {
+    let copies_per_value = match protocol {
         "basic" => 2,
         "fast" => 4,
         _ => 1,
     };
-    let needed_bytes = catch_up.missing + copies * catch_up.added;
+    let needed_bytes = catch_up.missing + copies_per_value * catch_up.added;
 
     // These copies are spread over the links from both other nodes, whereas the missing values use only one link. The
     // node must use 80% of what is left of that link, and gets one extra second.
-    let free_bandwidth = bandwidth - copies.min(2) * scale * WRITTEN_BYTES_PER_SECOND as u64;
+    let free_bandwidth = bandwidth - copies_per_value.min(2) * scale * WRITTEN_BYTES_PER_SECOND as u64;
     let transfer_time = catch_up.missing as f64 / (0.8 * free_bandwidth as f64) * SECOND as f64;
-    let catch_up_time = catch_up.caught_up.map(|at| at - catch_up.since);
+    let catch_up_time = catch_up.caught_up.map(|end_time| end_time - catch_up.since);
 
     let requirements = [
         (10 * catch_up.received <= 13 * needed_bytes, "too many bytes"),
@@ -95,10 +95,11 @@ fn violations(
     let violated: Vec<_> = requirements.into_iter().filter(|(holds, _)| !holds).map(|(_, message)| message).collect();
 
     let in_ms = |time: Time| time as f64 / MILLISECOND as f64;
-    let ratio = catch_up.received as f64 / needed_bytes as f64;
+    let overhead = catch_up.received as f64 / needed_bytes as f64;
     println!(
-        "{protocol:9} {:3} MB/s: lacked {:4.1} MB, sent {ratio:4.2} times, caught up after {:>5} s (at most {:4.1}), \
-         {} elections, {:5.0} ms without a leader, longest write {:4.0} ms instead of {:3.0}: {violated:?}",
+        "{protocol:9} {:3} MB/s: lacked {:4.1} MB, sent {overhead:4.2} times, caught up after {:>5} s \
+         (at most {:4.1}), {} elections, {:5.0} ms without a leader, longest write {:4.0} ms instead of {:3.0}: \
+         {violated:?}",
         bandwidth / 1_000_000,
         catch_up.missing as f64 / 1e6,
         catch_up_time.map_or("-".into(), |time| format!("{:.1}", time as f64 / SECOND as f64)),
@@ -119,8 +120,10 @@ fn assert_catches_up(protocol: &str, scale: usize, return_events: &[Fault], max_
         let without_return = outage_setting(scale, write_rate, &[], RETURN_TIME + 10 * SECOND);
         let (_, baseline_latency) = simulate(protocol, &without_return);
 
-        for (link, seconds_after_return) in [(FAST_LINK, 10), (SLOW_LINK, 50)] {
-            let bandwidth = scale as u64 * link;
+        for (link_bandwidth, seconds_after_return) in
+            [(FAST_LINK_BYTES_PER_SECOND, 10), (SLOW_LINK_BYTES_PER_SECOND, 50)]
+        {
+            let bandwidth = scale as u64 * link_bandwidth;
             let events = [&[Fault::SlowLink(3, bandwidth)], return_events].concat();
             let with_return = outage_setting(scale, write_rate, &events, RETURN_TIME + seconds_after_return * SECOND);
             let (outcome, max_latency) = simulate(protocol, &with_return);
@@ -136,8 +139,10 @@ fn assert_catches_up(protocol: &str, scale: usize, return_events: &[Fault], max_
 
 #[test]
 fn restarted_node_catches_up() {
+    let scale = 1;
+    let max_elections = 0;
     for protocol in ["multi", "raft", "basic", "fast"] {
-        assert_catches_up(protocol, 1, &[Fault::Restart], 0);
+        assert_catches_up(protocol, scale, &[Fault::Restart], max_elections);
     }
 }
 
@@ -145,21 +150,27 @@ fn restarted_node_catches_up() {
 /// count exposes it, because the node receives the same values many times.
 #[test]
 fn node_that_refetches_at_every_heartbeat_is_detected() {
-    let events = [Fault::SlowLink(3, SLOW_LINK), Fault::Restart];
+    let events = [Fault::SlowLink(3, SLOW_LINK_BYTES_PER_SECOND), Fault::Restart];
     let setting = outage_setting(1, LOW_WRITE_RATE, &events, RETURN_TIME + 50 * SECOND);
     let (outcome, max_latency) = simulate("insistent", &setting);
 
-    let violated = violations("insistent", 1, SLOW_LINK, 0, &outcome.did.returns[0], [max_latency, max_latency]);
+    let scale = 1;
+    let max_elections = 0;
+    let catch_up = &outcome.did.returns[0];
+    let violated =
+        violations("insistent", scale, SLOW_LINK_BYTES_PER_SECOND, max_elections, catch_up, [max_latency, max_latency]);
     assert!(violated.contains(&"too many bytes"), "{violated:?}");
 }
 
 /// A node that has lost its disk first catches up and then opens a ballot, so the leader may be replaced once.
 #[test]
 fn node_with_a_new_disk_catches_up() {
-    assert_catches_up("multi", 1, &[Fault::Replace(3), Fault::Restart], 1);
+    let return_events = [Fault::Replace(3), Fault::Restart];
+    let max_elections = 1;
+    assert_catches_up("multi", 1, &return_events, max_elections);
 
     // With `PAXOS_FULL`, also transfer the snapshot of a 100 MB store.
     if std::env::var_os("PAXOS_FULL").is_some() {
-        assert_catches_up("multi", 4, &[Fault::Replace(3), Fault::Restart], 1);
+        assert_catches_up("multi", 4, &return_events, max_elections);
     }
 }

@@ -34,26 +34,34 @@ fn simulate_unchecked(protocol: &str, setting: &Setting, seed: u64) -> Outcome {
     contender(protocol).expect("a protocol").simulated(setting, seed)
 }
 
+fn longest_gap_between_responses(outcome: &Outcome) -> Time {
+    let (measurement_start, measurement_end) = outcome.measured;
+    let mut response_times: Vec<_> = outcome.operations.iter().filter_map(|operation| operation.answered).collect();
+    response_times.sort_unstable();
+    response_times.retain(|time| (measurement_start..measurement_end).contains(time));
+
+    response_times.windows(2).map(|pair| pair[1] - pair[0]).max().expect("answers")
+}
+
+/// In an *open loop*, operations arrive at a given rate. In a *closed loop*, each waits for the previous response.
 #[test]
 fn every_operation_in_an_open_loop_completes() {
-    simulate_each_protocol(
-        &on_small_machine("rate=5000 clients=200 reads=50 workload.zipf=0.9"),
-        1,
-        |name, outcome| {
-            let operations: Vec<_> = outcome.measured_operations().collect();
-            assert!((4_800..5_200).contains(&operations.len()), "{name}: {}", operations.len());
-            assert!(operations.iter().all(|operation| operation.answered.is_some()), "{name}");
-            assert!(operations.iter().all(|operation| operation.intended <= operation.sent), "{name}");
+    let setting = on_small_machine("rate=5000 clients=200 reads=50 workload.zipf=0.9");
 
-            // A client never gets the response to a write before the write is chosen. CASPaxos has no log, so
-            // the time of that choice is unknown.
-            let writes = operations.iter().filter(|operation| !operation.reads);
-            let is_chosen_before_response =
-                |write: &&Operation| write.chosen.is_some_and(|chosen| Some(chosen) < write.answered);
-            assert!(name == "cas" || writes.clone().all(is_chosen_before_response), "{name}");
-            assert!(writes.count() > 1_000, "{name}");
-        },
-    );
+    simulate_each_protocol(&setting, 1, |name, outcome| {
+        let operations: Vec<_> = outcome.measured_operations().collect();
+        assert!((4_800..5_200).contains(&operations.len()), "{name}: {}", operations.len());
+        assert!(operations.iter().all(|operation| operation.answered.is_some()), "{name}");
+        assert!(operations.iter().all(|operation| operation.intended <= operation.sent), "{name}");
+
+        // A client never gets the response to a write before the write is chosen. CASPaxos has no log, so the time of
+        // that choice is unknown.
+        let writes = operations.iter().filter(|operation| !operation.reads);
+        let is_chosen_before_response =
+            |write: &&Operation| write.chosen.is_some_and(|chosen| Some(chosen) < write.answered);
+        assert!(name == "cas" || writes.clone().all(is_chosen_before_response), "{name}");
+        assert!(writes.count() > 1_000, "{name}");
+    });
 }
 
 #[test]
@@ -64,19 +72,12 @@ fn crash_delays_operations_but_loses_none() {
 
     for seed in 0..seeds {
         simulate_each_protocol(&setting, seed, |name, outcome| {
-            let mut response_times: Vec<_> =
-                outcome.operations.iter().filter_map(|operation| operation.answered).collect();
-            response_times.sort_unstable();
-            let (from, until) = outcome.measured;
-            response_times.retain(|at| (from..until).contains(at));
-            let longest_gap = response_times.windows(2).map(|pair| pair[1] - pair[0]).max().expect("answers");
+            let longest_gap = longest_gap_between_responses(outcome);
             assert!(longest_gap < 2 * SECOND, "{name}, seed {seed}: {longest_gap}");
 
             let has_leader = contender(name).expect("a contender").protocol.has_leader();
-            assert!(
-                !has_leader || outcome.did.leaderless.is_some_and(|time| time > 0),
-                "{name}, seed {seed}: no election"
-            );
+            let had_election = outcome.did.leaderless.is_some_and(|time| time > 0);
+            assert!(!has_leader || had_election, "{name}, seed {seed}: no election");
             assert!(outcome.measured_operations().all(|operation| operation.answered.is_some()), "{name}, seed {seed}");
         });
     }
@@ -94,18 +95,17 @@ fn same_seed_gives_the_same_run() {
 /// growing for as long as the overload lasts.
 #[test]
 fn waiting_for_a_free_client_is_part_of_the_latency() {
-    simulate_each_protocol(
-        &setting_with("workload.arrivals=constant:20000 clients=4 warm_up=0 length=100ms"),
-        1,
-        |name, outcome| {
-            let (from, until) = outcome.measured;
-            let never_started = outcome.never_begun.iter().filter(|at| (from..until).contains(at)).count();
-            assert_eq!(never_started, 0, "{name}, of 2000");
+    let setting = setting_with("workload.arrivals=constant:20000 clients=4 warm_up=0 length=100ms");
 
-            let max_latency = outcome.measured_operations().filter_map(Operation::latency).max().expect("answers");
-            assert!(max_latency > 100 * MILLISECOND, "{name}: {max_latency}");
-        },
-    );
+    simulate_each_protocol(&setting, 1, |name, outcome| {
+        let (measurement_start, measurement_end) = outcome.measured;
+        let measurement = measurement_start..measurement_end;
+        let never_started = outcome.never_begun.iter().filter(|due_time| measurement.contains(due_time)).count();
+        assert_eq!(never_started, 0, "{name}, of 2000");
+
+        let max_latency = outcome.measured_operations().filter_map(Operation::latency).max().expect("answers");
+        assert!(max_latency > 100 * MILLISECOND, "{name}: {max_latency}");
+    });
 }
 
 /// Responses with large values take up time on the node's network link, which limits the number of reads per second.
@@ -147,7 +147,7 @@ fn stale_reads_go_to_all_nodes() {
 #[test]
 fn lease_expires_before_another_node_is_elected() {
     let load = "workload.arrivals=constant:2000 clients=50 workload.keys=2 reads=95 read=leased";
-    let isolate_n1 = |at: u64| format!("{at}ms cut 1 2\n{at}ms cut 1 3\n{}ms heal", at + 700);
+    let isolate_n1 = |start_ms: u64| format!("{start_ms}ms cut 1 2\n{start_ms}ms cut 1 3\n{}ms heal", start_ms + 700);
     let faults = [300, 1_310, 2_325].map(isolate_n1).join("\n");
     let setting = on_small_machine(&format!("{load} timing.patience=50ms length=3s")).failing(&faults).expect("faults");
 
@@ -225,25 +225,29 @@ fn assert_lost_writes_detected(setting: &Setting, load: &str) {
 /// Calibrating the [`Machine`] model on runs from a simulated machine must recover that machine's known costs.
 #[test]
 fn calibration_recovers_known_costs() {
-    let contender = contender("multi").expect("a contender");
+    let protocol = contender("multi").expect("a contender");
     let cost_changes = "costs.step=8us costs.send=8us costs.kilobyte=5us costs.sync=300us..300us costs.written=10us \
                  costs.flush=40us costs.client=6us";
     let costs = setting_with(cost_changes).costs;
+
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    // `way` is the one-way message delay, and `crowded` is the factor by which other programs slow the CPU down.
     let actual = Machine { costs, way: 30 * MICROSECOND, cores, crowded: 2.0 };
 
     let loads = ["clients=1", "clients=40", "clients=20 value=4000"].map(setting_with);
-    let runs = loads.map(|load| (actual.predict(contender, &load, 1), load));
-    let runs: Vec<_> = runs.iter().map(|(run, load)| (load, run)).collect();
-    let estimated = Machine::of_runs(contender, &runs);
+    let runs = loads.each_ref().map(|load| actual.predict(protocol, load, 1));
+    let runs_by_load: Vec<_> = loads.iter().zip(&runs).collect();
+    let estimated = Machine::of_runs(protocol, &runs_by_load);
 
     let assert_within_10_percent = |estimate: Time, expected: Time| {
         assert!(estimate.abs_diff(expected) * 10 <= expected, "{estimate} for {expected}");
     };
+
     let calibrated_costs = |costs: &Costs| {
         let (min_sync, _) = costs.sync;
         [costs.step, costs.kilobyte, min_sync, costs.written, costs.flush, costs.client]
     };
+
     for (estimate, expected) in calibrated_costs(&estimated.costs).into_iter().zip(calibrated_costs(&costs)) {
         assert_within_10_percent(estimate, expected);
     }

@@ -12,7 +12,7 @@ use std::{
 };
 
 use paxos_bench::{
-    Backend, Cell, Effort, Experiment, Results, Scenario, contender, contenders, scenario, scenarios, statistic,
+    Backend, Cell, Claim, Effort, Experiment, Results, Scenario, contender, contenders, scenario, scenarios, statistic,
 };
 use paxos_plot::Figure;
 
@@ -21,7 +21,8 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// Simulates each point (a protocol with its settings) once for each of `seeds` seeds.
 fn measure(cells: Vec<Cell>, seeds: u64) -> Results {
-    let mut results = Results::new(cells, Backend::Simulator, seeds, true, " --quick");
+    let is_full_scenario = true;
+    let mut results = Results::new(cells, Backend::Simulator, seeds, is_full_scenario, " --quick");
     results.measure(0..seeds, &AtomicBool::new(false), &|| {});
     results
 }
@@ -84,23 +85,25 @@ fn render_section(scenario: &'static Scenario, results: Results, failures: &mut 
     for point in results.points.iter().filter(|point| !point.holds()) {
         failures.push(format!("{name}, {} at {}: {}", point.cell.series, point.cell.x, point.why()));
     }
-    for claim in scenario.shows(&results).claims {
-        println!("{name:8} {}: {}: {}", claim.says, claim.held, claim.found);
-        if !claim.held {
-            failures.push(format!("{name}: {}: {}", claim.says, claim.found));
+
+    for Claim { says: statement, held, found: measured } in scenario.shows(&results).claims {
+        println!("{name:8} {statement}: {held}: {measured}");
+        if !held {
+            failures.push(format!("{name}: {statement}: {measured}"));
         }
     }
 
-    let shown = Experiment::new(scenario, results).shown;
-    let rows: Vec<_> = shown.claims.iter().map(|claim| format!("| {} | {} |\n", claim.says, claim.found)).collect();
+    let presentation = Experiment::new(scenario, results).shown;
+    let rows: Vec<_> =
+        presentation.claims.iter().map(|claim| format!("| {} | {} |\n", claim.says, claim.found)).collect();
     if rows.is_empty() {
-        return (String::new(), shown.figures);
+        return (String::new(), presentation.figures);
     }
 
     let title = &scenario.title;
     let question = &scenario.asks;
     let text = format!("\n## {title}\n\n`{name}`: {question}\n\n| result | measured |\n|---|---|\n{}", rows.concat());
-    (text, shown.figures)
+    (text, presentation.figures)
 }
 
 fn book_path(name: &str) -> PathBuf {
@@ -110,13 +113,25 @@ fn book_path(name: &str) -> PathBuf {
 /// Adds a message to `failures` unless the book's file `name` contains exactly `text`. When updating, writes the file
 /// first.
 fn check_book_file(name: &str, text: &str, failures: &mut Vec<String>) {
-    let file = book_path(name);
+    let contents_never = book_path(name);
     if is_updating() {
-        fs::write(&file, text).expect("the file can be written");
+        fs::write(&contents_never, text).expect("the file can be written");
     }
-    if !fs::read_to_string(&file).is_ok_and(|contents| contents == text) {
+    if !fs::read_to_string(&contents_never).is_ok_and(|contents| contents == text) {
         failures.push(format!("{name} in the book is different: UPDATE_GOLDEN=1 writes it again"));
     }
+}
+
+/// Returns the HTML comment that ends a section of the page, which holds a checksum of `text`.
+fn checksum_comment(text: &str) -> String {
+    let checksum = text.bytes().fold(0_u32, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte.into()));
+    format!("\n<!-- first runs: {checksum:08x} -->\n")
+}
+
+fn section_ending_with<'a>(page: &'a str, checksum_line: &str) -> Option<&'a str> {
+    let (text_before, _) = page.split_once(checksum_line)?;
+    let heading_start = text_before.rfind("\n## ")?;
+    Some(&text_before[heading_start..])
 }
 
 /// The scenarios that run by default. All of them run with `PAXOS_FULL=1`, which the long checks set.
@@ -130,11 +145,11 @@ fn expected_results_hold_and_match_the_book() {
     let old_page = fs::read_to_string(book_path("expected.md")).unwrap_or_default();
     let runs_all_scenarios = is_updating() || env::var_os("PAXOS_FULL").is_some();
 
-    for scenario in
-        scenarios().iter().filter(|scenario| runs_all_scenarios || DEFAULT_SCENARIOS.contains(&&*scenario.name))
-    {
+    let is_selected = |scenario: &&Scenario| runs_all_scenarios || DEFAULT_SCENARIOS.contains(&&*scenario.name);
+    for scenario in scenarios().iter().filter(is_selected) {
         let (quick_seeds, _) = scenario.seeds;
         let mut results = measure(scenario.cells(Effort::Quick), quick_seeds);
+
         // Trial runs without the benchmark's own limits add warnings to a figure, as they do in `bench reproduce`.
         if scenario.figures().any(is_in_book) {
             results.try_without_limits(&AtomicBool::new(false));
@@ -148,14 +163,13 @@ fn expected_results_hold_and_match_the_book() {
         }
 
         // If the checksum of the first runs is unchanged, keep the old section, which is based on more runs.
-        let checksum = text.bytes().fold(0_u32, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte.into()));
-        let checksum_line = format!("\n<!-- first runs: {checksum:08x} -->\n");
-        let old_section =
-            old_page.split_once(&checksum_line).and_then(|(before, _)| Some(&before[before.rfind("\n## ")?..]));
-        if let Some(old_section) = old_section {
+        let checksum_line = checksum_comment(&text);
+        if let Some(old_section) = section_ending_with(&old_page, &checksum_line) {
             page.extend([old_section, &checksum_line]);
         } else if !text.is_empty() {
-            results.seeds = results.seeds.max(if is_updating() { MIN_RUNS_PER_ROW } else { 0 });
+            if is_updating() {
+                results.seeds = results.seeds.max(MIN_RUNS_PER_ROW);
+            }
             results.measure(0..results.seeds, &AtomicBool::new(false), &|| {});
             let (new_section, _) = render_section(scenario, results, &mut failures);
             page.extend([new_section, checksum_line]);
@@ -165,6 +179,7 @@ fn expected_results_hold_and_match_the_book() {
     if runs_all_scenarios {
         check_book_file("expected.md", &page, &mut failures);
     }
+
     assert!(failures.is_empty(), "{failures:#?}");
     assert!(
         !runs_all_scenarios || figures_checked == BOOK_FIGURES.split(' ').count(),

@@ -11,6 +11,9 @@ use paxos_bench::{
     contender, scenario, statistic,
 };
 
+/// Makes `Experiment::table` measure latency from when a request was due, not from when it was sent.
+const FROM_DUE_TIME: bool = false;
+
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
@@ -77,8 +80,11 @@ fn pairwise_cases() -> Vec<Vec<&'static str>> {
             if picked.iter().any(|choice| choice.setting == setting) {
                 continue;
             }
-            let newly_covered = |new: &Choice| {
-                picked.iter().filter(|old| uncovered_pairs.contains(&[*new.min(old), *new.max(old)])).count()
+            let newly_covered = |candidate: &Choice| {
+                picked
+                    .iter()
+                    .filter(|earlier| uncovered_pairs.contains(&[*candidate.min(earlier), *candidate.max(earlier)]))
+                    .count()
             };
             let best = choices().filter(|choice| choice.setting == setting).max_by_key(newly_covered);
             picked.extend(best);
@@ -99,15 +105,14 @@ fn first_point(scenario_name: &str, case: &[&str]) -> Cell {
         case[1..].iter().flat_map(|changes| changes.split_whitespace()).map(String::from).collect();
 
     let cells = scenario.cells_of(Effort::Quick, &[contender(case[0]).expect("a protocol")]);
-    Question::new(&changes, None)
-        .and_then(|question| question.points(scenario, cells))
-        .expect("possible changes")
-        .remove(0)
+    let overrides = Question::new(&changes, None).expect("possible changes");
+    overrides.points(scenario, cells).expect("possible changes").remove(0)
 }
 
 /// Simulates each point once for each of `seeds` seeds.
 fn measure(cells: Vec<Cell>, seeds: u64) -> Results {
-    let mut results = Results::new(cells, Backend::Simulator, seeds, false, "");
+    let is_full_scenario = false;
+    let mut results = Results::new(cells, Backend::Simulator, seeds, is_full_scenario, "");
     results.measure(0..seeds, &AtomicBool::new(false), &|| {});
     results
 }
@@ -128,11 +133,20 @@ fn min_write_latency_ms(Setting { network, nodes, clients, leader, costs, .. }: 
     let mut delays: Vec<Time> = nodes.iter().map(|node| network.way(leader_region, *node)).collect();
     delays.sort_unstable();
 
-    let to_leader =
+    let delay_to_leader =
         clients.iter().map(|client| network.way(*client, leader_region)).sum::<Time>() / clients.len() as Time;
-    let to_majority = delays[nodes.len() / 2];
+    let delay_to_majority = delays[nodes.len() / 2];
     let (min_sync, _) = costs.sync;
-    in_ms(2 * (to_leader + to_majority) + min_sync)
+    in_ms(2 * (delay_to_leader + delay_to_majority) + min_sync)
+}
+
+/// Whether `case` needs several runs. The throughput of competing proposers varies widely from run to run. Chance also
+/// decides how readers and writers group together, and whether a thrifty leader picks the slow follower.
+fn is_noisy(case: &[&str], has_leader: bool) -> bool {
+    let has_competing_proposers = !has_leader && case[1] == "disk=5ms";
+    let has_closed_loop_readers = case.contains(&"reads=50") && !case.contains(&"rate=40");
+    let may_pick_slow_follower = case[0] == "thrifty" && case.contains(&"slow-disk=2:3");
+    has_competing_proposers || has_closed_loop_readers || may_pick_slow_follower
 }
 
 #[test]
@@ -146,19 +160,15 @@ fn results_match_those_of_a_longer_run() {
     let mut failures = Vec::new();
     for case in pairwise_cases().into_iter().chain(leaderless_cases).chain([overloaded_case]) {
         // Slower nodes perform fewer operations in a run of the same length.
-        let short = first_point("custom", &[&case[..], &["costs.step=20us"]].concat());
-        let warm_up = 3 * short.setting.warm_up;
-        let length = 3 * short.setting.length;
-        let long = Cell { setting: Setting { warm_up, length, ..short.setting.clone() }, ..short.clone() };
+        let short_point = first_point("custom", &[&case[..], &["costs.step=20us"]].concat());
+        let warm_up = 3 * short_point.setting.warm_up;
+        let length = 3 * short_point.setting.length;
+        let long_point =
+            Cell { setting: Setting { warm_up, length, ..short_point.setting.clone() }, ..short_point.clone() };
 
-        // Some cases need several runs. The throughput of competing proposers varies widely from run to run. Chance
-        // also decides how readers and writers group together, and whether a thrifty leader picks the slow follower.
-        let has_leader = short.contender.protocol.has_leader();
-        let is_noisy = !has_leader && case[1] == "disk=5ms"
-            || case.contains(&"reads=50") && !case.contains(&"rate=40")
-            || case[0] == "thrifty" && case.contains(&"slow-disk=2:3");
-        let seeds = if is_noisy { 4 } else { 1 };
-        let mut results = measure(vec![short, long], seeds);
+        let has_leader = short_point.contender.protocol.has_leader();
+        let seeds = if is_noisy(&case, has_leader) { 4 } else { 1 };
+        let mut results = measure(vec![short_point, long_point], seeds);
         let name = case.join(" ").replace(CUSTOM_NETWORK, "matrix");
 
         // Each statistic is estimated for the short run and for the long run.
@@ -172,9 +182,11 @@ fn results_match_those_of_a_longer_run() {
         // If operations arrive faster than they complete, the queues grow throughout the run, and the table must warn
         // of this.
         results.points.truncate(1);
-        let warns_of_overload =
-            Experiment::new(scenario("custom").expect("a scenario"), results).table(false).contains("Overloaded");
+        let short_experiment = Experiment::new(scenario("custom").expect("a scenario"), results);
+        let warns_of_overload = short_experiment.table(FROM_DUE_TIME).contains("Overloaded");
         let is_overloaded = long_latency > 2.0 * short_latency || long_latency.is_nan();
+
+        // The two confidence intervals must overlap, give or take about 15%.
         let runs_agree =
             estimates.iter().all(|[short, long]| short.high > 0.87 * long.low && short.low < 1.15 * long.high);
 
@@ -214,6 +226,7 @@ fn outage_after_a_crash_is_bounded_by_the_election_timeout() {
         let (min_timeout, max_timeout) = timing.election;
         let min_outage = if name.contains("leased") { min_timeout - head_start } else { 1 };
         let expected_range = in_ms(min_outage)..in_ms(3 * max_timeout);
+
         if !expected_range.contains(&gap) || !expected_range.contains(&leaderless) {
             failures.push(format!("{name}: {gap} and {leaderless} ms, expected {expected_range:?}"));
         }
@@ -235,9 +248,11 @@ fn idle_period_is_not_an_outage() {
 fn overload_is_reported_even_in_a_run_with_a_fault() {
     let reports_overload = |changes| {
         let results = measure(vec![first_point("crash", &["multi", changes])], 1);
-        Experiment::new(scenario("crash").expect("a scenario"), results).table(false).contains("Overloaded")
+        Experiment::new(scenario("crash").expect("a scenario"), results).table(FROM_DUE_TIME).contains("Overloaded")
     };
-    assert!(reports_overload("network=regions rate=100 clients=5") && !reports_overload("network=regions rate=100"));
+
+    assert!(reports_overload("network=regions rate=100 clients=5"));
+    assert!(!reports_overload("network=regions rate=100"));
 }
 
 /// A *void* point shows the reason in place of its numbers.
@@ -274,10 +289,11 @@ fn real_nodes_reject_settings_that_they_would_ignore() {
 #[ignore = "long"]
 fn requested_node_leads_even_with_leases() {
     let cell = first_point("regions", &["multi", "leader=4 read=leased workload.arrivals=counted:50"]);
-    let expected = min_write_latency_ms(&cell.setting);
+    let expected_ms = min_write_latency_ms(&cell.setting);
+
     for run in &measure(vec![cell], 20).points[0].runs {
         let mean = statistic("mean")(&[run]);
-        assert!(run.verdict.holds() && (mean / expected - 1.0).abs() < 0.01, "seed {}: {mean} ms", run.seed);
+        assert!(run.verdict.holds() && (mean / expected_ms - 1.0).abs() < 0.01, "seed {}: {mean} ms", run.seed);
     }
 }
 

@@ -20,9 +20,10 @@ fn latency_in_syncs(protocol: &str, changes: &str, kind: OperationKind) -> f64 {
         setting_with(&format!("costs.sync=10ms..10ms workload.private=true warm_up=400ms length=400ms {changes}"));
     let outcome = simulate_checked(protocol, &setting, 1);
 
-    let wants_reads = kind == OperationKind::Read;
-    let operations = outcome.measured_operations().filter(|operation| operation.reads == wants_reads);
+    let selects_reads = kind == OperationKind::Read;
+    let operations = outcome.measured_operations().filter(|operation| operation.reads == selects_reads);
     let latencies: Vec<_> = operations.map(|operation| operation.latency().expect("an answer")).collect();
+
     let syncs = latencies.iter().sum::<u64>() as f64 / latencies.len() as f64 / (10 * MILLISECOND) as f64;
     println!("{protocol:6}{changes}: {syncs:.2}");
     syncs
@@ -46,22 +47,21 @@ fn write_waits_for_one_sync_even_if_the_leader_has_a_slow_disk() {
 fn doubling_the_sync_time_adds_only_one_retransmission() {
     for protocol in ["multi", "raft"] {
         let proposals_per_write = |sync_time| {
-            let outcome = simulate_checked(
-                protocol,
-                &setting_with(&format!("costs.sync={sync_time}..{sync_time} clients=1 warm_up=2s length=4s")),
-                1,
-            );
-            let (proposals_sent, _bytes) = outcome.did.traffic[0].sent["propose"];
+            let setting = setting_with(&format!("costs.sync={sync_time}..{sync_time} clients=1 warm_up=2s length=4s"));
+            let outcome = simulate_checked(protocol, &setting, 1);
+
+            let leader = &outcome.did.traffic[0];
+            let (proposals_sent, _bytes) = leader.sent["propose"];
             proposals_sent as f64 / outcome.measured_operations().count() as f64
         };
 
+        let followers = 2.0;
         let copies_per_follower =
-            ["10ms", "200ms", "400ms"].map(|sync_time| (proposals_per_write(sync_time) / 2.0).round());
+            ["10ms", "200ms", "400ms"].map(|sync_time| (proposals_per_write(sync_time) / followers).round());
         println!("{protocol:6}copies for each follower: {copies_per_follower:?}");
-        assert!(
-            copies_per_follower[0] == 1.0 && copies_per_follower[1] <= 4.0 && copies_per_follower[2] <= 5.0,
-            "{protocol}: {copies_per_follower:?}"
-        );
+
+        let [at_10_ms, at_200_ms, at_400_ms] = copies_per_follower;
+        assert!(at_10_ms == 1.0 && at_200_ms <= 4.0 && at_400_ms <= 5.0, "{protocol}: {copies_per_follower:?}");
     }
 }
 
@@ -69,8 +69,8 @@ fn doubling_the_sync_time_adds_only_one_retransmission() {
 fn read_does_not_wait_for_the_syncs_of_concurrent_writes() {
     for protocol in ["multi", "raft"] {
         for read_mode in ["confirmed", "leased"] {
-            let syncs =
-                latency_in_syncs(protocol, &format!("clients=16 reads=50 read={read_mode}"), OperationKind::Read);
+            let changes = format!("clients=16 reads=50 read={read_mode}");
+            let syncs = latency_in_syncs(protocol, &changes, OperationKind::Read);
             assert!(syncs < 0.1, "{protocol}, {read_mode}: {syncs}");
         }
     }

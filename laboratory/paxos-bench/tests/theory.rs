@@ -5,21 +5,30 @@
 //! cargo test -p paxos-bench --test theory -- --nocapture
 //! ```
 //!
-//! Only two things take time in these runs: a message takes a millisecond, and a disk sync takes a microsecond. One
-//! latency therefore encodes two counts: its milliseconds are message delays, and its microseconds are syncs.
+//! Only two things take time in most of these runs: a message takes a millisecond, and a disk sync takes a microsecond.
+//! One latency therefore encodes two counts: its milliseconds are message delays, and its microseconds are syncs. The
+//! tests of regional latency use the delays between five cloud regions instead.
 
 mod common;
 
 use common::{setting_with, simulate_checked};
 use paxos_bench::{Fault, MICROSECOND, MILLISECOND, Network, Region, SECOND, Setting, Time, Timing, Traffic};
 
-/// The cost of one command, in this order:
-///
-/// - the number of messages, including the client's request and its response,
-/// - the message delays on the critical path of the fastest and of the slowest command,
-/// - the syncs on the critical path,
-/// - the syncs on all disks together.
-type Cost = (u64, [u64; 2], u64, u64);
+/// The cost of one command.
+#[derive(Debug, PartialEq)]
+struct Cost {
+    /// The number of messages, including the client's request and its response.
+    messages: u64,
+    /// The message delays on the critical path of the fastest and of the slowest command.
+    delays: [u64; 2],
+    /// The syncs on the critical path.
+    awaited_syncs: u64,
+    /// The syncs on all disks together.
+    total_syncs: u64,
+}
+
+/// The client's request and its response.
+const CLIENT_MESSAGES: u64 = 2;
 
 /// The number of commands to count costs over. It is a multiple of 3, 5 and 7, so that in Fast Paxos every node of a
 /// cluster of those sizes coordinates the same number of slots.
@@ -73,20 +82,26 @@ fn write_cost(protocol: &str, nodes: u8) -> Cost {
 
     let message_delays =
         [latencies.iter().min(), latencies.iter().max()].map(|latency| latency.expect("commands") / MILLISECOND);
+
     let syncs_in = |latency: Time| latency % MILLISECOND / MICROSECOND;
     let awaited_syncs = syncs_in(latencies[0]);
     assert!(
         latencies.iter().all(|latency| syncs_in(*latency) == awaited_syncs),
         "{protocol} of {nodes}: {latencies:?}"
     );
+
     assert_eq!(
         [messages, syncs].map(|total| total % COMMANDS),
         [0, 0],
         "{protocol} of {nodes}: {messages} messages, {syncs} syncs"
     );
 
-    // Add the client's request and its response.
-    (messages / COMMANDS + 2, message_delays, awaited_syncs, syncs / COMMANDS)
+    Cost {
+        messages: messages / COMMANDS + CLIENT_MESSAGES,
+        delays: message_delays,
+        awaited_syncs,
+        total_syncs: syncs / COMMANDS,
+    }
 }
 
 /// Asserts that a write costs what `formula` predicts from the number of nodes, for clusters of 3, 5 and 7.
@@ -98,22 +113,52 @@ fn assert_write_cost(protocol: &str, formula: impl Fn(u64) -> Cost) {
 
 #[test]
 fn write_costs_match_the_papers() {
-    let with_stable_leader: fn(u64) -> Cost = |nodes| (2 * (nodes - 1) + 2, [4, 4], 1, nodes);
+    let with_stable_leader: fn(u64) -> Cost = |nodes| Cost {
+        messages: 2 * (nodes - 1) + CLIENT_MESSAGES,
+        delays: [4, 4],
+        awaited_syncs: 1,
+        total_syncs: nodes,
+    };
     assert_write_cost("multi", with_stable_leader);
     assert_write_cost("raft", with_stable_leader);
 
     // A thrifty leader contacts only one quorum.
-    assert_write_cost("thrifty", |nodes| (2 * (nodes / 2) + 2, [4, 4], 1, nodes / 2 + 1));
-    assert_write_cost("flexible", |_| (4, [4, 4], 1, 2));
+    assert_write_cost("thrifty", |nodes| Cost {
+        messages: 2 * (nodes / 2) + CLIENT_MESSAGES,
+        delays: [4, 4],
+        awaited_syncs: 1,
+        total_syncs: nodes / 2 + 1,
+    });
+    assert_write_cost("flexible", |_| Cost {
+        messages: 2 + CLIENT_MESSAGES,
+        delays: [4, 4],
+        awaited_syncs: 1,
+        total_syncs: 2,
+    });
 
     // Without a leader, each command needs both phases, a sync for its ballot, and a broadcast of the chosen value.
-    assert_write_cost("basic", |nodes| (5 * (nodes - 1) + 2, [6, 6], 3, 2 * nodes + 1));
+    assert_write_cost("basic", |nodes| Cost {
+        messages: 5 * (nodes - 1) + CLIENT_MESSAGES,
+        delays: [6, 6],
+        awaited_syncs: 3,
+        total_syncs: 2 * nodes + 1,
+    });
 
     // The first change to a CASPaxos register needs both phases too.
-    assert_write_cost("cas", |nodes| (4 * (nodes - 1) + 2, [6, 6], 2, 2 * nodes));
+    assert_write_cost("cas", |nodes| Cost {
+        messages: 4 * (nodes - 1) + CLIENT_MESSAGES,
+        delays: [6, 6],
+        awaited_syncs: 2,
+        total_syncs: 2 * nodes,
+    });
 
     // The EPaxos fast path takes one round trip, but the command's owner syncs both before and after it.
-    assert_write_cost("epaxos", |nodes| (3 * (nodes - 1) + 2, [4, 4], 3, nodes + 1));
+    assert_write_cost("epaxos", |nodes| Cost {
+        messages: 3 * (nodes - 1) + CLIENT_MESSAGES,
+        delays: [4, 4],
+        awaited_syncs: 3,
+        total_syncs: nodes + 1,
+    });
 }
 
 /// Before a node serves a read, it asks the others whether it is still the leader or, in a leaderless log, which slots
@@ -124,8 +169,10 @@ fn read_costs_one_round_trip_and_no_sync() {
     for protocol in ["multi", "raft", "basic"] {
         for nodes in [3, 5, 7] {
             let Measurement { latencies, messages, syncs } = measure(protocol, nodes, MANY_KEYS, 100.0);
-            let expected = (Some(&(4 * MILLISECOND)), 2 * (u64::from(nodes) - 1) * COMMANDS, 0);
-            assert_eq!((latencies.last(), messages, syncs), expected, "{protocol} of {nodes}");
+
+            let peers = u64::from(nodes) - 1;
+            assert_eq!(latencies.last(), Some(&(4 * MILLISECOND)), "{protocol} of {nodes}");
+            assert_eq!((messages, syncs), (2 * peers * COMMANDS, 0), "{protocol} of {nodes}");
         }
     }
 }
@@ -150,10 +197,9 @@ fn nodes_that_were_not_asked_get_the_value_later() {
                 "{protocol} of {nodes}: {messages:.2} messages between nodes; {non_voters} of them tell nodes that \
                  were not asked"
             );
-            assert!(
-                (messages - 2.0 * f64::from(voters) - non_voters).abs() < 0.15 * non_voters,
-                "{protocol} of {nodes}: {messages}"
-            );
+
+            let deviation = messages - 2.0 * f64::from(voters) - non_voters;
+            assert!(deviation.abs() < 0.15 * non_voters, "{protocol} of {nodes}: {messages}");
         }
     }
 }
@@ -174,6 +220,7 @@ fn two_round_trips(client: Region, server: Region, peers_needed: usize, crashed:
     let running_peers = (0..5).filter(|peer| *peer != server && crashed != Some(*peer as u8 + 1));
     let mut delays: Vec<_> = running_peers.map(|peer| network.way(server, peer)).collect();
     delays.sort_unstable();
+
     2 * (network.way(client, server) + delays[peers_needed - 1])
 }
 
@@ -194,17 +241,13 @@ fn regional_latency_depends_on_the_leader_and_its_quorum() {
     let majority_cases = |protocol| [(protocol, 2, 2, 174.9), (protocol, 1, 2, 248.8), (protocol, 4, 2, 350.9)];
     let flexible_cases = [("flexible", 2, 1, 168.5), ("flexible", 1, 1, 185.2)];
 
-    for (protocol, leader, peers_needed, expected_mean_ms) in
-        [&majority_cases("multi")[..], &majority_cases("raft"), &flexible_cases].concat()
-    {
+    let cases = [&majority_cases("multi")[..], &majority_cases("raft"), &flexible_cases].concat();
+    for (protocol, leader, peers_needed, expected_mean_ms) in cases {
         let by_region = [0, 1, 2, 3, 4].map(|client| {
             let predicted = two_round_trips(client, usize::from(leader) - 1, peers_needed, None);
+            let latencies = latencies_from(protocol, leader, client, None);
             // Skip the first command, which the client uses to find the leader.
-            assert_eq!(
-                latencies_from(protocol, leader, client, None)[1..],
-                [predicted; 19],
-                "{protocol}, n{leader}, from {client}"
-            );
+            assert_eq!(latencies[1..], [predicted; 19], "{protocol}, n{leader}, from {client}");
             predicted
         });
 
@@ -228,6 +271,7 @@ fn fast_paxos_latency_depends_on_the_nearest_fast_quorum() {
 
             let mut other_latencies = latencies_from("fast", 1, region, crashed);
             other_latencies.retain(|latency| *latency != fast_path);
+
             let expected_count = if crashed.is_some() { 1..=4 } else { 0..=0 };
             let is_as_expected = expected_count.contains(&other_latencies.len())
                 && other_latencies.iter().all(|latency| *latency == both_phases);
@@ -258,8 +302,8 @@ fn fast_paxos_slot_needs_one_phase() {
         assert_eq!(syncs, COMMANDS * nodes, "of {nodes}");
         println!(
             "fast of {nodes}    {} messages at the coordinator, {} at another node",
-            if_coordinator + 2,
-            if_not_coordinator + 2
+            if_coordinator + CLIENT_MESSAGES,
+            if_not_coordinator + CLIENT_MESSAGES
         );
     }
 }
@@ -271,7 +315,8 @@ fn register_needs_phase_1_only_once() {
         let Measurement { latencies, messages, syncs } = measure("cas", nodes, 1, 0.0);
         let both_phases = 6 * MILLISECOND + 2 * MICROSECOND;
         let phase_2_only = 4 * MILLISECOND + MICROSECOND;
-        assert_eq!((latencies[0], &latencies[1..]), (both_phases, &[phase_2_only; 2 * COMMANDS as usize - 1][..]));
+        assert_eq!(latencies[0], both_phases);
+        assert_eq!(latencies[1..], [phase_2_only; 2 * COMMANDS as usize - 1]);
 
         let peers = u64::from(nodes) - 1;
         assert_eq!(messages, COMMANDS * 2 * peers, "of {nodes}");

@@ -2,6 +2,8 @@
 
 use std::{fs, path::PathBuf, thread};
 
+const MAX_PRINTED_LINES: usize = 12;
+
 /// A guard that prints the end of each `*.log` file in a directory if it is dropped during a panic.
 ///
 /// Drop it before the directory is removed.
@@ -14,7 +16,9 @@ impl Drop for Logs {
         }
 
         // Don't unwrap here: a second panic would abort the whole test program.
-        let mut files: Vec<_> = fs::read_dir(&self.0).into_iter().flatten().flatten().map(|file| file.path()).collect();
+        let Self(directory) = self;
+        let Ok(entries) = fs::read_dir(directory) else { return };
+        let mut files: Vec<_> = entries.flatten().map(|entry| entry.path()).collect();
         files.sort();
 
         for file in files.iter().filter(|file| file.extension().is_some_and(|extension| extension == "log")) {
@@ -27,6 +31,6 @@ impl Drop for Logs {
 /// Formats the last 12 lines of `text` for a failure message. Each line is indented and preceded by a newline.
 #[must_use]
 pub fn last_lines(text: &str) -> String {
-    let skipped_lines = text.lines().count().saturating_sub(12);
+    let skipped_lines = text.lines().count().saturating_sub(MAX_PRINTED_LINES);
     text.lines().skip(skipped_lines).map(|line| format!("\n           | {line}")).collect()
 }

@@ -24,11 +24,12 @@ pub fn reserve_addresses(count: u16) -> Vec<SocketAddr> {
 
     let mut pool = PORT_POOL.lock().unwrap();
     loop {
-        if pool.unused.len() < count.into() {
+        if pool.unused_ports.len() < count.into() {
             pool.claim_block();
         }
 
-        let addresses: Vec<_> = pool.unused.by_ref().take(count.into()).map(loopback).collect();
+        let addresses: Vec<_> = pool.unused_ports.by_ref().take(count.into()).map(loopback).collect();
+        // Another program may be using one of these ports. If so, try the next ones.
         if addresses.iter().all(|address| TcpListener::bind(address).map(close_probe).is_ok()) {
             return addresses;
         }
@@ -49,10 +50,10 @@ fn close_probe(probe: TcpListener) {
 /// The ports that this process has claimed.
 struct PortPool {
     /// The ports of the most recently claimed block that haven't been handed out yet.
-    unused: Range<u16>,
+    unused_ports: Range<u16>,
     /// One socket per claimed block. A process claims a block by binding its first port for UDP, which leaves the port
     /// free for TCP.
-    claims: Vec<UdpSocket>,
+    claim_sockets: Vec<UdpSocket>,
 }
 
 impl PortPool {
@@ -65,13 +66,13 @@ impl PortPool {
         block_starts.rotate_left(offset);
 
         let try_claim = |first_port| Some((first_port, UdpSocket::bind(loopback(first_port)).ok()?));
-        let (first_port, claim) = block_starts
+        let (first_port, claim_socket) = block_starts
             .into_iter()
             .find_map(try_claim)
             .expect("cannot reserve ports: every block in the tests' port range is in use");
 
-        self.unused = first_port..first_port + PORTS_PER_BLOCK;
-        self.claims.push(claim);
+        self.unused_ports = first_port..first_port + PORTS_PER_BLOCK;
+        self.claim_sockets.push(claim_socket);
     }
 }
 
@@ -79,7 +80,7 @@ fn loopback(port: u16) -> SocketAddr {
     (Ipv4Addr::LOCALHOST, port).into()
 }
 
-static PORT_POOL: Mutex<PortPool> = Mutex::new(PortPool { unused: 0..0, claims: Vec::new() });
+static PORT_POOL: Mutex<PortPool> = Mutex::new(PortPool { unused_ports: 0..0, claim_sockets: Vec::new() });
 
 /// The range that ports are reserved from. It lies below the ports used in the book, those returned by
 /// `paxos_node::free_addresses`, and the operating system's ephemeral ports.

@@ -1,4 +1,4 @@
-//! Runs, signals and kills child processes. A process is only ever identified by its process ID.
+//! Runs, signals and kills child processes. Signals go to a process ID, never to all processes with some name.
 
 use std::{
     fs::File,
@@ -39,12 +39,18 @@ impl Guard {
 
         let (sender, stdout_lines) = channel();
         let stdout = BufReader::new(child.stdout.take().unwrap());
-        thread::spawn(move || stdout.lines().map_while(Result::ok).try_for_each(|line| sender.send(line)));
+        thread::spawn(move || {
+            for line in stdout.lines().map_while(Result::ok) {
+                if sender.send(line).is_err() {
+                    break; // the guard has been dropped
+                }
+            }
+        });
 
         Self { child, stdout_lines }
     }
 
-    /// Starts a process with both stdout and stderr redirected to `file`.
+    /// Starts a process with both stdout and stderr redirected to `file`. [`line`](Self::line) then returns `None`.
     pub fn spawn_into(command: &mut Command, file: File) -> Self {
         let child = spawn_or_panic(command.stdout(file.try_clone().unwrap()).stderr(file));
         let (_, disconnected_receiver) = channel();

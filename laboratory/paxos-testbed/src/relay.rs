@@ -27,7 +27,7 @@ struct State {
     /// Connections with a lower number than this are *forgotten*: the relay silently discards their traffic.
     forgotten_below: usize,
     /// Whether new connections have to wait until the relay is healed.
-    is_cut: bool,
+    is_partitioned: bool,
     /// The delay that limits the bandwidth, or zero for no limit.
     time_per_byte: Duration,
     /// Responses that contain this text are held back.
@@ -75,7 +75,7 @@ impl Relay {
     /// Simulates a network partition. This is like [`forget_all`](Self::forget_all), but new connections also stall
     /// until [`heal`](Self::heal) is called.
     pub fn cut(&self) {
-        self.state().is_cut = true;
+        self.state().is_partitioned = true;
         self.forget_all();
     }
 
@@ -102,36 +102,36 @@ impl Relay {
     /// by [`forget_all`](Self::forget_all) or [`cut`](Self::cut) stay dead.
     pub fn heal(&self) {
         let mut state = self.state();
-        *state = State { is_cut: false, time_per_byte: Duration::ZERO, hold_marker: None, ..*state };
+        *state = State { is_partitioned: false, time_per_byte: Duration::ZERO, hold_marker: None, ..*state };
         self.healed.notify_all();
     }
 
     /// Connects a new client to the node, and starts one forwarding thread for each direction.
-    fn connect(&self, client: &TcpStream, node: SocketAddr) {
-        let mut state = self.healed.wait_while(self.state(), |state| state.is_cut).unwrap();
+    fn connect(&self, client: &TcpStream, node_address: SocketAddr) {
+        let mut state = self.healed.wait_while(self.state(), |state| state.is_partitioned).unwrap();
         let connection_number = state.accepted_count;
         state.accepted_count += 1;
         drop(state);
 
-        let Ok(node) = TcpStream::connect(node) else { return };
-        for (from, to, is_response) in [(client, &node, false), (&node, client, true)] {
-            let [from, to] = [from, to].map(|stream| stream.try_clone().unwrap());
+        let Ok(node_stream) = TcpStream::connect(node_address) else { return };
+        for (source, destination, is_response) in [(client, &node_stream, false), (&node_stream, client, true)] {
+            let [source, destination] = [source, destination].map(|stream| stream.try_clone().unwrap());
             let relay = self.clone();
-            thread::spawn(move || relay.forward(from, to, connection_number, is_response));
+            thread::spawn(move || relay.forward(source, destination, connection_number, is_response));
         }
     }
 
     /// Copies one direction of a connection until it is closed, applying the current faults. `is_response` is true for
     /// the direction from the node to the client.
-    fn forward(&self, mut from: TcpStream, mut to: TcpStream, connection_number: usize, is_response: bool) {
+    fn forward(&self, mut source: TcpStream, mut destination: TcpStream, connection_number: usize, is_response: bool) {
         let is_forgotten = || connection_number < self.state().forgotten_below;
 
         let mut buffer = [0; 8_192];
-        while let Ok(length @ 1..) = from.read(&mut buffer) {
+        while let Ok(length @ 1..) = source.read(&mut buffer) {
             if is_response {
                 self.hold_if_marked(&buffer[..length]);
             }
-            if !is_forgotten() && to.write_all(&buffer[..length]).is_err() {
+            if !is_forgotten() && destination.write_all(&buffer[..length]).is_err() {
                 break;
             }
 
@@ -140,7 +140,7 @@ impl Relay {
         }
 
         if !is_forgotten() {
-            let _ = to.shutdown(Shutdown::Both); // the connection may already be closed
+            let _ = destination.shutdown(Shutdown::Both); // the connection may already be closed
         }
     }
 

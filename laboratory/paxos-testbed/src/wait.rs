@@ -10,6 +10,9 @@ use std::{
 /// test hangs.
 pub const WAIT_LIMIT: Duration = Duration::from_secs(60);
 
+const MIN_POLL_INTERVAL: Duration = Duration::from_millis(5);
+const MAX_POLL_INTERVAL: Duration = Duration::from_millis(200);
+
 /// Polls until `condition` returns true. After [`WAIT_LIMIT`], panics with `description`.
 #[track_caller]
 pub fn eventually(description: &str, mut condition: impl FnMut() -> bool) {
@@ -59,8 +62,10 @@ impl Deadline {
         self.started_at.elapsed() >= self.timeout
     }
 
-    /// Sleeps between two attempts. The delay grows from 5 ms to 200 ms, because most attempts have to start a process.
+    /// Sleeps between two attempts, for half the time waited so far, but between 5 ms and 200 ms. The delay grows
+    /// because most attempts have to start a process.
     pub fn pause(&self) {
-        thread::sleep((self.started_at.elapsed() / 2).clamp(Duration::from_millis(5), Duration::from_millis(200)));
+        let delay = (self.started_at.elapsed() / 2).clamp(MIN_POLL_INTERVAL, MAX_POLL_INTERVAL);
+        thread::sleep(delay);
     }
 }

@@ -26,6 +26,7 @@ fn a_timeout_reports_the_last_error() {
     Deadline::after(Duration::ZERO).poll(|| Err::<(), _>("the last error"));
 }
 
+/// After `forget_all`, the relay silently discards the traffic of open connections, but forwards that of new ones.
 #[test]
 fn only_a_forgotten_connection_loses_its_bytes() {
     let node = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -41,9 +42,12 @@ fn only_a_forgotten_connection_loses_its_bytes() {
     // The relay only closes a forgotten connection once both ends have finished sending.
     old_server.shutdown(Shutdown::Write).unwrap();
 
-    for ((mut client, server), expected) in [((old_client, old_server), ""), (connect(), "hello")] {
+    let old_connection = (old_client, old_server);
+    let new_connection = connect();
+    for ((mut client, server), expected) in [(old_connection, ""), (new_connection, "hello")] {
         client.write_all(b"hello").unwrap();
         drop(client);
+
         server.set_read_timeout(Some(WAIT_LIMIT)).unwrap();
         assert_eq!(io::read_to_string(server).unwrap(), expected);
     }

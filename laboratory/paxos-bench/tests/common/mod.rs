@@ -2,7 +2,7 @@
 
 use paxos_bench::{Outcome, Setting, contender};
 
-/// Returns the default setting with `changes` applied. These are `--set` arguments separated by spaces.
+/// Returns the default configuration with `changes` applied, which are `--set` arguments separated by spaces.
 pub(crate) fn setting_with(changes: &str) -> Setting {
     Setting::default().with_all(changes).expect("changes that are possible")
 }

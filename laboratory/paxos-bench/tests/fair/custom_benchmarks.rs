@@ -1,12 +1,14 @@
 //! Tests benchmarks that users define themselves, by changing the `custom` scenario with `--set`. The table must
 //! describe what was run, and warn about any default that determined the result.
+//!
+//! A *point* is one protocol with its settings. *Trials* rerun it without the benchmark's limits and defaults.
 
 use std::sync::atomic::AtomicBool;
 
 use paxos_bench::{Backend, Cell, Effort, Experiment, Metric, Question, Results, SECOND, contender, report, scenario};
 use paxos_plot::Chart;
 
-use crate::{first_point_statistic, run_first_point, scenario_points};
+use crate::{FROM_DUE_TIME, PARTIAL_SCENARIO, first_point_statistic, run_first_point, scenario_points};
 
 const FIVE_REGIONS: &str = "network=regions nodes=5 warm_up=1s length=5s";
 /// Takes the network from an example file of round-trip times.
@@ -17,19 +19,21 @@ fn custom_points(protocols: &str, changes: &str) -> Result<Vec<Cell>, String> {
     let protocols: Vec<_> = protocols.split(',').map(|name| contender(name).unwrap()).collect();
     let custom = scenario("custom").unwrap();
     let changes = changes.split(' ').map(String::from).collect::<Vec<_>>();
+
     Question::new(&changes, None)?.points(custom, custom.cells_of(Effort::Quick, &protocols))
 }
 
 /// Plans `bench compare` with these changes, without running anything.
-fn plan(protocols: &str, changes: &str) -> Results {
+fn plan_comparison(protocols: &str, changes: &str) -> Results {
     let options = changes.split(' ').fold(String::new(), |text, change| text + " --set '" + change + "'");
-    Results::new(custom_points(protocols, changes).unwrap(), Backend::Simulator, 1, false, &options)
+    Results::new(custom_points(protocols, changes).unwrap(), Backend::Simulator, 1, PARTIAL_SCENARIO, &options)
 }
 
 /// Runs every point once, followed by the trials, as `bench compare` does.
-fn compare(protocols: &str, changes: &str) -> Experiment {
-    let mut results = plan(protocols, changes);
+fn run_comparison(protocols: &str, changes: &str) -> Experiment {
+    let mut results = plan_comparison(protocols, changes);
     let stop = AtomicBool::new(false);
+
     results.measure(0..1, &stop, &|| {});
     results.try_without_limits(&stop);
     Experiment::new(scenario("custom").unwrap(), results)
@@ -44,7 +48,7 @@ fn find_warning(experiment: &Experiment, fragment: &str) -> String {
 #[ignore = "long"]
 fn lone_clients_get_no_lockstep_warning() {
     for changes in ["clients=1", "network=regions clients=2"] {
-        assert_eq!(find_warning(&compare("multi", changes), "closed loop"), "", "{changes}");
+        assert_eq!(find_warning(&run_comparison("multi", changes), "closed loop"), "", "{changes}");
     }
 }
 
@@ -62,10 +66,12 @@ fn table_describes_the_setup() {
          takes 2 of the 3 nodes, and an election takes 2.",
     ];
 
-    let table = compare("flexible,epaxos", "network=regions clients=2 reads=50 warm_up=1s length=5s").table(false);
-    assert!(table.contains(&expected.join("\n")) && table.contains("fewer clients than regions"), "{table}");
+    let table = run_comparison("flexible,epaxos", "network=regions clients=2 reads=50 warm_up=1s length=5s")
+        .table(FROM_DUE_TIME);
+    assert!(table.contains(&expected.join("\n")), "{table}");
+    assert!(table.contains("fewer clients than regions"), "{table}");
 
-    let setup = plan("multi,raft", "nodes=3,5").setup();
+    let setup = plan_comparison("multi,raft", "nodes=3,5").setup();
     assert!(setup[1].starts_with("Nodes (nodes=5): 5 in the same region"), "{setup:?}");
 }
 
@@ -73,34 +79,29 @@ fn table_describes_the_setup() {
 #[test]
 #[ignore = "long"]
 fn row_reports_when_it_has_not_reached_a_steady_state() {
-    let steady_flag = |protocol, changes: &str| {
-        let experiment = run_first_point(
-            "custom",
-            protocol,
-            &format!("network=regions nodes=5 clients=5 workload.private=true {changes}"),
-        );
-        let is_steady = experiment.to_json(false)["points"][0]["steady"].as_bool();
-        assert_eq!(
-            experiment.table(false).contains("No steady state"),
-            is_steady == Some(false),
-            "{protocol}, {changes}"
-        );
-        is_steady
+    let is_steady = |protocol, changes: &str| {
+        let all_changes = format!("network=regions nodes=5 clients=5 workload.private=true {changes}");
+        let experiment = run_first_point("custom", protocol, &all_changes);
+
+        let json_flag = experiment.to_json(FROM_DUE_TIME)["points"][0]["steady"].as_bool();
+        let table_warns = experiment.table(FROM_DUE_TIME).contains("No steady state");
+        assert_eq!(table_warns, json_flag == Some(false), "{protocol}, {changes}");
+        json_flag
     };
 
-    assert_eq!(
-        [steady_flag("cas", ""), steady_flag("cas", "warm_up=400s"), steady_flag("multi", "")],
-        [Some(false), Some(true), Some(true)]
-    );
-    assert_eq!(steady_flag("cas", "workload.keys=100000"), Some(false), "the keys are cold in both halves");
-    assert_eq!(steady_flag("multi", r#"length=10s faults=[["100ms","crash-leader"]]"#), None);
+    assert_eq!(is_steady("cas", ""), Some(false));
+    assert_eq!(is_steady("cas", "warm_up=400s"), Some(true));
+    assert_eq!(is_steady("multi", ""), Some(true));
+    assert_eq!(is_steady("cas", "workload.keys=100000"), Some(false), "the keys are cold in both halves");
+    assert_eq!(is_steady("multi", r#"length=10s faults=[["100ms","crash-leader"]]"#), None);
 }
 
 /// The store can serve about 825 writes per second, so at 875 its queue grows slowly.
 #[test]
 #[ignore = "long"]
 fn slight_overload_is_not_a_steady_state() {
-    let table = run_first_point("custom", "multi", "batch=1 pipeline=1 disk=1ms rate=875 length=5s").table(false);
+    let experiment = run_first_point("custom", "multi", "batch=1 pipeline=1 disk=1ms rate=875 length=5s");
+    let table = experiment.table(FROM_DUE_TIME);
     assert!(table.contains("No steady state") && !table.contains("Overloaded"), "{table}");
 }
 
@@ -111,21 +112,23 @@ fn results_include_each_region_and_each_outage() {
         run_first_point("custom", "multi", &format!("{RTT_FILE}:Ireland+Montreal+California clients=3 disk=0ms"));
 
     // The leader is in Ireland. Its round trip takes 72 ms to its nearest follower, and 136 ms to California.
-    let regions = &experiment.to_json(false)["points"][0]["regions"];
+    let regions = &experiment.to_json(FROM_DUE_TIME)["points"][0]["regions"];
     let means = ["Ireland", "Montreal", "California"].map(|name| regions[name].as_f64().unwrap());
     assert!(means.iter().zip([72.0, 144.0, 208.0]).all(|(mean, expected)| (mean - expected).abs() < 2.0), "{means:?}");
 
-    assert!(experiment.table(false).contains(&format!("Ireland {:.2}, Montreal {:.2}", means[0], means[1])));
+    assert!(experiment.table(FROM_DUE_TIME).contains(&format!("Ireland {:.2}, Montreal {:.2}", means[0], means[1])));
     let figure = experiment.shown.figures.iter().find(|figure| figure.name == "custom-regions").unwrap();
     assert!(matches!(&figure.chart, Chart::Bars(bars) if bars.groups == ["Ireland", "Montreal", "California"]));
 
-    let mut results = plan("multi", r#"rate=100 network.jitter=1ms faults=[["100ms","crash-leader"]]"#);
+    // Each run's outage (`Metric::Gap`) must appear in the table and in a figure.
+    let mut results = plan_comparison("multi", r#"rate=100 network.jitter=1ms faults=[["100ms","crash-leader"]]"#);
     results.measure(0..3, &AtomicBool::new(false), &|| {});
     let gaps: Vec<_> = results.points[0].runs.iter().map(|run| format!("{:.2}", run.number(Metric::Gap))).collect();
 
     let experiment = Experiment::new(scenario("custom").unwrap(), results);
-    let table = experiment.table(false);
+    let table = experiment.table(FROM_DUE_TIME);
     assert!(table.contains(&gaps.join(", ")) && table.contains("none for client messages"), "{table}");
+
     let figure = experiment.shown.figures.iter().find(|figure| figure.name == "custom-gaps").unwrap();
     assert!(matches!(&figure.chart, Chart::Curves(curves) if curves.curves[0].points.len() == 1 + gaps.len()));
 }
@@ -134,10 +137,10 @@ fn results_include_each_region_and_each_outage() {
 #[ignore = "long"]
 fn table_shows_only_notes_that_can_change_the_winner() {
     let shown_and_hidden_notes = |protocols, changes: &str| {
-        let mut results = plan(protocols, changes);
+        let mut results = plan_comparison(protocols, changes);
         results.measure(0..1, &AtomicBool::new(false), &|| {});
         let experiment = Experiment::new(scenario("custom").unwrap(), results);
-        let table = experiment.table(false);
+        let table = experiment.table(FROM_DUE_TIME);
 
         let (shown, hidden): (Vec<_>, Vec<_>) =
             experiment.warnings().into_iter().partition(|note| table.contains(note));
@@ -197,10 +200,9 @@ fn leader_can_be_a_node_a_location_or_the_best_choice() {
     assert_eq!(leader_for(&format!("leader=california {RTT_FILE}")), Ok(3));
     assert_eq!(leader_for("leader=best slow-node=1:20"), Ok(2));
 
-    assert!(
-        leader_for(&format!("leader=Singapore {RTT_FILE}")).unwrap_err().contains("there is no node in this location")
-    );
-    assert!(leader_for(&format!("leader=Atlantis {RTT_FILE}")).unwrap_err().contains("Ireland; Montreal; California"));
+    let error_for = |location| leader_for(&format!("leader={location} {RTT_FILE}")).unwrap_err();
+    assert!(error_for("Singapore").contains("there is no node in this location"));
+    assert!(error_for("Atlantis").contains("Ireland; Montreal; California"));
     assert!(leader_for("leader=best nodes=[0,7]").is_err());
 }
 
@@ -214,12 +216,13 @@ fn warns_of_a_decisive_default_unless_the_user_chose_it() {
         ("network=1ms clients=16 reads=90 length=400ms", "how reads", "with read=leased", "read=confirmed"),
         (lockstep_clients, "lockstep", "/s instead of", "workload.arrivals=closed"),
     ] {
-        let warning = find_warning(&compare("multi", changes), fragment);
+        let warning = find_warning(&run_comparison("multi", changes), fragment);
         assert!(warning.contains(suggestion), "{changes}: {warning}");
-        assert_eq!(find_warning(&compare("multi", &format!("{changes} {explicit_choice}")), fragment), "");
+
+        assert_eq!(find_warning(&run_comparison("multi", &format!("{changes} {explicit_choice}")), fragment), "");
     }
 
-    assert_eq!(compare("multi,raft", "rate=2000 length=400ms").warnings(), [""; 0], "no default matters here");
+    assert_eq!(run_comparison("multi,raft", "rate=2000 length=400ms").warnings(), [""; 0], "no default matters here");
 }
 
 /// A read that had to wait for earlier reads to be confirmed first would take 25% longer here.
@@ -229,7 +232,8 @@ fn confirmed_read_is_no_slower_than_a_logged_read() {
     for protocol in ["multi", "raft"] {
         let mean_latency = |read_mode| {
             let changes = format!("{FIVE_REGIONS} leader=2 pipeline=64 reads=90 read={read_mode}");
-            run_first_point("custom", protocol, &changes).results.points[0].number(&*paxos_bench::statistic("mean"))
+            let experiment = run_first_point("custom", protocol, &changes);
+            first_point_statistic(&experiment, "mean")
         };
         assert!(mean_latency("confirmed") < 1.02 * mean_latency("logged"), "{protocol}");
     }
@@ -239,8 +243,8 @@ fn confirmed_read_is_no_slower_than_a_logged_read() {
 #[test]
 #[ignore = "long"]
 fn warns_of_a_default_that_changes_the_ranking() {
-    let warning =
-        find_warning(&compare("flexible,epaxos", &format!("{FIVE_REGIONS} clients=[2] rate=50")), "order of the rows");
+    let experiment = run_comparison("flexible,epaxos", &format!("{FIVE_REGIONS} clients=[2] rate=50"));
+    let warning = find_warning(&experiment, "order of the rows");
     assert!(warning.contains("latency falls below that of Egalitarian Paxos with leader=3"), "{warning}");
 }
 
@@ -248,12 +252,12 @@ fn warns_of_a_default_that_changes_the_ranking() {
 #[ignore = "long"]
 fn warns_when_one_location_performs_most_operations() {
     let dominance_warning = |reads| {
-        find_warning(
-            &run_first_point("custom", "multi", &format!("{FIVE_REGIONS} clients=5 read=leased {reads}")),
-            "they dominate",
-        )
+        let experiment = run_first_point("custom", "multi", &format!("{FIVE_REGIONS} clients=5 read=leased {reads}"));
+        find_warning(&experiment, "they dominate")
     };
-    assert!(dominance_warning("reads=95").contains("% in Ireland") && dominance_warning("reads=0").is_empty());
+
+    assert!(dominance_warning("reads=95").contains("% in Ireland"));
+    assert!(dominance_warning("reads=0").is_empty());
 }
 
 #[test]
@@ -266,8 +270,8 @@ fn derived_run_length_is_no_longer_than_needed() {
         ("multi", "clients=2000", 15),
         ("multi", "reads=100 read=stale", 4),
     ] {
-        let length =
-            scenario_points("custom", protocol, &format!("network=regions nodes=5 {changes}"))[0].setting.length;
+        let points = scenario_points("custom", protocol, &format!("network=regions nodes=5 {changes}"));
+        let length = points[0].setting.length;
         assert!(length <= max_seconds * SECOND, "{protocol}, {changes}: {length}");
     }
 }
@@ -275,13 +279,13 @@ fn derived_run_length_is_no_longer_than_needed() {
 #[test]
 #[ignore = "long"]
 fn report_leads_with_the_figure_that_suits_the_settings() {
-    let experiment = compare("multi", &format!("{FIVE_REGIONS} leader=2 rate=20,40"));
+    let experiment = run_comparison("multi", &format!("{FIVE_REGIONS} leader=2 rate=20,40"));
     assert_eq!(experiment.shown.figures[0].name, "custom-latency");
     assert_eq!(report(&[experiment], Vec::new(), &[]).lead.len(), 1);
 
-    let figures = compare("multi", "network=5ms clients=10,11").shown.figures;
+    let figures = run_comparison("multi", "network=5ms clients=10,11").shown.figures;
     assert!(matches!(figures[0].chart, Chart::Curves(_)) && figures[0].svg().contains(">0</text>"));
 
-    let figures = compare("multi", r#"rate=100 faults=[["100ms","crash-leader"]]"#).shown.figures;
+    let figures = run_comparison("multi", r#"rate=100 faults=[["100ms","crash-leader"]]"#).shown.figures;
     assert_eq!(figures[0].name, "custom-gap");
 }

@@ -1,22 +1,22 @@
 //! Tests the warnings about times that `bench` derives when the user doesn't set them: the timeouts and the length of a
-//! run. A row must warn if its result reflects one of those times more than the protocol.
+//! run. A table's row must warn if its result reflects one of those times more than the protocol.
+//!
+//! `timing.patience` is the clients' timeout, and `timing.retry` is a proposer's backoff.
 
-use crate::{run_first_point, run_with_trials};
+use crate::{FROM_DUE_TIME, run_first_point, run_with_trials};
 
 const LEADER_POWER_OFF: &str = r#"network=50ms rate=20 faults=[["200ms","power-off-leader"]]"#;
 
 /// Runs the `custom` scenario and returns the first warning that contains `fragment`, or an empty string.
 fn find_warning(protocol: &str, changes: &str, fragment: &str) -> String {
-    run_with_trials("custom", protocol, changes)
-        .warnings()
-        .into_iter()
-        .find(|warning| warning.contains(fragment))
-        .unwrap_or_default()
+    let warnings = run_with_trials("custom", protocol, changes).warnings();
+    warnings.into_iter().find(|warning| warning.contains(fragment)).unwrap_or_default()
 }
 
 #[test]
 fn warns_of_a_decisive_timeout_unless_the_user_set_it() {
     let crash = |node| format!(r#"rate=200 faults=[["200ms",{{"crash":{node}}}]]"#);
+
     for (protocol, changes, expected_timeouts) in [
         ("raft", format!("{LEADER_POWER_OFF} timing.election=300ms..600ms"), &["patience"][..]),
         ("raft", format!("{LEADER_POWER_OFF} timing.patience=300ms"), &["election"]),
@@ -28,6 +28,7 @@ fn warns_of_a_decisive_timeout_unless_the_user_set_it() {
         ("cas", "network=5ms clients=1 loss=20".into(), &["patience", "retry"]),
     ] {
         let warning = find_warning(protocol, &changes, "on a timeout that");
+
         let is_mentioned = |timeout: &&str| warning.contains(&format!("with timing.{timeout}="));
         let mentioned_timeouts: Vec<_> =
             ["patience", "election", "heartbeat", "retry"].into_iter().filter(is_mentioned).collect();
@@ -40,7 +41,9 @@ fn warns_of_a_run_dominated_by_an_outage_unless_the_user_set_its_length() {
     let warns_about_length = |length_setting| {
         !find_warning("raft", &format!("{LEADER_POWER_OFF} {length_setting}"), "(use --set length=").is_empty()
     };
-    assert!(warns_about_length("") && !warns_about_length("length=20s"));
+
+    assert!(warns_about_length(""));
+    assert!(!warns_about_length("length=20s"));
 }
 
 /// The clients in the two nearby regions perform nearly all the operations and soon use all their keys. The distant
@@ -49,16 +52,16 @@ fn warns_of_a_run_dominated_by_an_outage_unless_the_user_set_its_length() {
 fn fast_regions_do_not_hide_one_that_is_still_warming_up() {
     let round_trips = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&round_trips, "West,Central,10\nWest,Asia,170\nCentral,Asia,190\n").unwrap();
+
     let table_with = |changes| {
         let network = format!("network={} clients=3 workload.local=true warm_up=2s", round_trips.path().display());
-        run_first_point("custom", "cas", &format!("{network} {changes}")).table(false)
+        run_first_point("custom", "cas", &format!("{network} {changes}")).table(FROM_DUE_TIME)
     };
 
     let warming_table = table_with("workload.keys=30 length=60s");
+    assert!(warming_table.contains("No steady state"), "{warming_table}");
+    assert!(warming_table.contains("in Asia, latency averaged"), "{warming_table}");
+
     let cold_table = table_with("workload.keys=100 length=6s");
-    assert!(
-        warming_table.contains("No steady state") && warming_table.contains("in Asia, latency averaged"),
-        "{warming_table}"
-    );
     assert!(cold_table.contains("needed phase 1 for a new key"), "{cold_table}");
 }

@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicBool;
 use paxos_bench::{Backend, Effort, Experiment, Results, scenario, scenarios};
 use paxos_plot::{Chart, Figure};
 
-use crate::{run_with_trials, scenario_points};
+use crate::{FROM_DUE_TIME, PARTIAL_SCENARIO, run_with_trials, scenario_points};
 
 fn find_figure<'a>(experiment: &'a Experiment, name: &str) -> &'a Figure {
     experiment.shown.figures.iter().find(|figure| figure.name == name).unwrap()
@@ -20,14 +20,15 @@ fn figure_notes(experiment: &Experiment, name: &str) -> String {
 fn figures_repeat_the_warnings_but_not_the_setup() {
     let experiment =
         run_with_trials("custom", "multi,cas", "network=regions clients=3 workload.private=true length=5s");
-    let table = experiment.table(false);
+    let table = experiment.table(FROM_DUE_TIME);
 
     for figure in &experiment.shown.figures {
         let notes = figure.notes.concat();
         for warning in ["No steady state", "which node is the leader"] {
             assert!(table.contains(warning) && notes.contains(warning), "{warning}: {notes}");
         }
-        assert!(!notes.contains("Nodes: ") && figure.command.contains("--set 'clients=3'"));
+        assert!(!notes.contains("Nodes: "));
+        assert!(figure.command.contains("--set 'clients=3'"));
     }
 }
 
@@ -35,7 +36,7 @@ fn figures_repeat_the_warnings_but_not_the_setup() {
 #[test]
 fn figure_quotes_only_the_quantities_that_it_plots() {
     let experiment = run_with_trials("custom", "multi", "network=regions nodes=5 clients=5 length=5s");
-    let table = experiment.table(false);
+    let table = experiment.table(FROM_DUE_TIME);
 
     let quotes_throughput_and_latency =
         |text: &str| ["/s instead of", "ms instead of"].map(|phrase| text.contains(phrase));
@@ -50,6 +51,7 @@ fn figure_quotes_only_the_quantities_that_it_plots() {
 fn downtime_figure_warns_that_the_leader_matters() {
     let experiment =
         run_with_trials("custom", "multi", r#"network=regions nodes=5 clients=5 faults=[["2s",{"crash":1}]]"#);
+
     for name in ["custom-gap", "custom-gaps"] {
         let notes = figure_notes(&experiment, name);
         assert!(notes.contains("which node is the leader") && notes.contains("compare with leader="), "{notes}");
@@ -62,12 +64,14 @@ fn downtime_figure_warns_that_the_leader_matters() {
 fn figure_omits_warnings_about_points_that_it_does_not_draw() {
     let experiment = run_with_trials("zones", "flexible", "");
     let zone_failure_notes = figure_notes(&experiment, "zones-gone");
+
     assert!(
         zone_failure_notes.contains("at the end of a run. Applies to Flexible Paxos, phase-2 quorum of 2.\n"),
         "{zone_failure_notes}"
     );
+
     assert!(!figure_notes(&experiment, "zones-latency").contains("end of a run"));
-    assert_eq!(experiment.to_json(false)["points"][0]["series"], "Flexible Paxos, two nodes choose");
+    assert_eq!(experiment.to_json(FROM_DUE_TIME)["points"][0]["series"], "Flexible Paxos, two nodes choose");
 }
 
 #[test]
@@ -80,27 +84,28 @@ fn figure_warns_only_about_the_quantities_that_it_plots() {
     // The zone fails during the warm-up, which shortens the measured outage (`gap`). That doesn't affect this figure,
     // which shows the share of completed operations.
     let zones = run_with_trials("zones", "flexible", "");
-    assert!(zones.table(false).contains("during the warm-up"));
+    assert!(zones.table(FROM_DUE_TIME).contains("during the warm-up"));
     assert!(!["gap", "during the warm-up"].iter().any(|phrase| figure_notes(&zones, "zones-gone").contains(phrase)));
 
     // Extra syncs add latency, but affect neither the length of an outage nor the throughput at a fixed rate.
     let crash = run_with_trials("crash", "epaxos", "");
     let warns_of_syncs = |name| figure_notes(&crash, name).contains("three syncs");
-    assert!(
-        crash.table(false).contains("three syncs")
-            && !warns_of_syncs("crash-leader")
-            && !warns_of_syncs("crash-timeline")
-    );
-    assert!(figure_notes(&run_with_trials("slow", "epaxos", ""), "slow").contains("three syncs"));
+    assert!(crash.table(FROM_DUE_TIME).contains("three syncs"));
+    assert!(!warns_of_syncs("crash-leader") && !warns_of_syncs("crash-timeline"));
     assert!(figure_notes(&crash, "crash-timeline").contains("no leader, so n1"));
+
+    let slow = run_with_trials("slow", "epaxos", "");
+    assert!(figure_notes(&slow, "slow").contains("three syncs"));
 }
 
 #[test]
 fn figure_describes_the_runs_and_intervals_that_it_shows() {
-    let mut results = Results::new(scenario_points("crash", "multi", ""), Backend::Simulator, 3, false, "");
+    let mut results = Results::new(scenario_points("crash", "multi", ""), Backend::Simulator, 3, PARTIAL_SCENARIO, "");
     results.measure(0..3, &AtomicBool::new(false), &|| {});
+
     // Drop one run, so that the two panels have different numbers of runs.
-    results.points.iter_mut().find(|point| point.cell.panel == "follower crashes").unwrap().runs.pop();
+    let follower_crash = results.points.iter_mut().find(|point| point.cell.panel == "follower crashes").unwrap();
+    follower_crash.runs.pop();
     let experiment = Experiment::new(scenario("crash").unwrap(), results);
 
     for (name, run_count) in [("crash-leader", "3 runs"), ("crash-follower", "2 runs"), ("crash-timeline", "One run")] {
@@ -109,9 +114,10 @@ fn figure_describes_the_runs_and_intervals_that_it_shows() {
         assert!(!notes.concat().contains("interval"), "{name}: {notes:#?}");
     }
 
-    let mut results = Results::new(scenario_points("slow", "multi", ""), Backend::Simulator, 2, false, "");
+    let mut results = Results::new(scenario_points("slow", "multi", ""), Backend::Simulator, 2, PARTIAL_SCENARIO, "");
     results.measure(0..2, &AtomicBool::new(false), &|| {});
-    assert!(figure_notes(&Experiment::new(scenario("slow").unwrap(), results), "slow").contains("too narrow"));
+    let experiment = Experiment::new(scenario("slow").unwrap(), results);
+    assert!(figure_notes(&experiment, "slow").contains("too narrow"));
 }
 
 /// Figures and tables call a region by its place name. The AWS region codes remain the keys in JSON and CSV files.
@@ -122,21 +128,24 @@ fn figures_use_place_names_for_regions() {
         // Leave out the command and the table's first line, which quote the user's options.
         let svgs =
             experiment.shown.figures.iter().map(|figure| Figure { command: String::new(), ..figure.clone() }.svg());
-        let table = experiment.table(false).lines().skip(1).collect();
+        let table = experiment.table(FROM_DUE_TIME).lines().skip(1).collect();
 
         for text in svgs.chain([table]) {
-            assert!(
-                text.contains("Montreal") && !text.contains("ca-central-1") && !text.contains("eu-west-1"),
-                "{text}"
-            );
+            assert!(text.contains("Montreal"), "{text}");
+            assert!(!text.contains("ca-central-1") && !text.contains("eu-west-1"), "{text}");
         }
-        assert!(experiment.to_json(false)["points"][0]["regions"]["ca-central-1"].is_number());
+        assert!(experiment.to_json(FROM_DUE_TIME)["points"][0]["regions"]["ca-central-1"].is_number());
     }
 }
 
 #[test]
 fn default_caption_is_dropped_when_settings_change() {
-    let caption = |changes| run_with_trials("outage", "raft", changes).shown.figures.pop().unwrap().says;
+    let caption = |changes| {
+        let mut figures = run_with_trials("outage", "raft", changes).shown.figures;
+        let Figure { says: caption, .. } = figures.pop().unwrap();
+        caption
+    };
+
     assert!(caption("").contains("after one second"));
     assert_eq!(caption("network=50ms rate=20"), "The outage scenario with modified settings.");
 }
@@ -145,8 +154,9 @@ fn default_caption_is_dropped_when_settings_change() {
 /// either.
 #[test]
 fn titles_do_not_mention_settings() {
-    for scenario in scenarios().iter().filter(|scenario| !scenario.for_real) {
-        let results = Results::new(scenario.cells(Effort::Full), Backend::Simulator, 1, false, "");
+    let simulated_scenarios = scenarios().iter().filter(|scenario| !scenario.for_real);
+    for scenario in simulated_scenarios {
+        let results = Results::new(scenario.cells(Effort::Full), Backend::Simulator, 1, PARTIAL_SCENARIO, "");
         for figure in scenario.shows(&results).figures {
             let axis = match &figure.chart {
                 Chart::Curves(curves) => &curves.y,

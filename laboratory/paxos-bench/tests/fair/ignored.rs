@@ -6,9 +6,9 @@
 
 use std::collections::BTreeMap;
 
-use paxos_bench::{SHORT_NAMES, Setting, contenders};
+use paxos_bench::{Experiment, SHORT_NAMES, Setting, contenders};
 
-use crate::{first_point_statistic, run_first_point};
+use crate::{FROM_DUE_TIME, first_point_statistic, run_first_point};
 
 /// The settings that every case starts from. Only the keys and the timeouts are random, and a run has few operations.
 const BASE_SETTINGS: &str = "network=5ms disk=1ms clients=6 warm_up=50ms length=1500ms";
@@ -53,10 +53,21 @@ fn setting_name(change: &str) -> &str {
 /// Merges lists of changes into one. If a setting appears more than once, its last value wins.
 fn merge_changes(lists: &[&str]) -> String {
     let changes: Vec<&str> = lists.iter().flat_map(|list| list.split_whitespace()).collect();
-    let is_last_for_its_setting = |(index, change): &(usize, &&str)| {
-        changes[index + 1..].iter().all(|later| setting_name(later) != setting_name(change))
-    };
-    changes.iter().enumerate().filter(is_last_for_its_setting).map(|(_, change)| *change).collect::<Vec<_>>().join(" ")
+
+    let mut merged = Vec::new();
+    for (index, change) in changes.iter().enumerate() {
+        let is_overridden = changes[index + 1..].iter().any(|later| setting_name(later) == setting_name(change));
+        if !is_overridden {
+            merged.push(*change);
+        }
+    }
+    merged.join(" ")
+}
+
+/// Whether the table has a line that starts with "Ignores" and names `setting` before its first comma.
+fn table_reports_ignored(experiment: &Experiment, setting: &str) -> bool {
+    let names_setting = |line: &str| line.split(',').next().unwrap().split(' ').any(|word| word == setting);
+    experiment.table(FROM_DUE_TIME).lines().filter_map(|line| line.strip_prefix("Ignores ")).any(names_setting)
 }
 
 #[test]
@@ -73,16 +84,14 @@ fn setting_has_an_effect_or_is_reported_as_ignored() {
         for protocol in contenders().iter().map(|contender| contender.name) {
             let run_with =
                 |change| run_first_point("custom", protocol, &merge_changes(&[BASE_SETTINGS, conditions, change]));
-            let before = baselines.entry((protocol, conditions)).or_insert_with(|| run_with(""));
-            let after = run_with(change);
+            let baseline = baselines.entry((protocol, conditions)).or_insert_with(|| run_with(""));
+            let changed = run_with(change);
+
             let ratios = ["answered", "mean", "messages", "syncs", "gap"]
-                .map(|name| first_point_statistic(&after, name) / first_point_statistic(before, name));
+                .map(|name| first_point_statistic(&changed, name) / first_point_statistic(baseline, name));
             let has_effect = ratios.iter().any(|ratio| (ratio - 1.0).abs() > 0.02);
 
-            let names_setting =
-                |line: &str| line.split(',').next().unwrap().split(' ').any(|word| word == setting_name(change));
-            let reports_ignored =
-                after.table(false).lines().filter_map(|line| line.strip_prefix("Ignores ")).any(names_setting);
+            let reports_ignored = table_reports_ignored(&changed, setting_name(change));
             if reports_ignored {
                 ignored_by.push(protocol);
             }
@@ -102,6 +111,7 @@ fn setting_has_an_effect_or_is_reported_as_ignored() {
 #[test]
 fn every_setting_is_covered() {
     let mut names: Vec<String> = SHORT_NAMES.iter().map(|(name, ..)| (*name).to_owned()).collect();
+
     for (name, value) in serde_json::to_value(Setting::default()).unwrap().as_object().unwrap() {
         match value.as_object() {
             Some(fields) => names.extend(fields.keys().map(|field| format!("{name}.{field}"))),
@@ -109,8 +119,7 @@ fn every_setting_is_covered() {
         }
     }
 
-    names.retain(|name| {
-        CHANGES.iter().flat_map(|(_, changes)| changes.split(' ')).all(|change| setting_name(change) != name)
-    });
+    let tested_names: Vec<_> = CHANGES.iter().flat_map(|(_, changes)| changes.split(' ')).map(setting_name).collect();
+    names.retain(|name| !tested_names.contains(&name.as_str()));
     assert_eq!(names, ["network.regions"], "only the names of the regions need no test");
 }

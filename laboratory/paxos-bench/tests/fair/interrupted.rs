@@ -1,5 +1,6 @@
 //! Tests what happens when the user presses Ctrl-C during a benchmark. The current run stops and doesn't count as a
-//! result, and the report shows what is missing.
+//! result, and the report shows what is missing. This also applies to *trials*, the extra runs that check whether one
+//! of the benchmark's limits or defaults determined a result.
 
 use std::{
     fs,
@@ -18,14 +19,18 @@ use paxos_plot::Chart;
 use paxos_raft::{Message, Options, Record, Replica};
 use serde_json::Value;
 
-use crate::{scenario_points, set_options};
+use crate::{FROM_DUE_TIME, PARTIAL_SCENARIO, scenario_points, set_options};
 
 /// The flag that Ctrl-C would set.
 static STOP: AtomicBool = AtomicBool::new(false);
 /// The number of steps that all nodes together have taken.
 static STEP_COUNT: AtomicU64 = AtomicU64::new(0);
 /// The step at which `STOP` is set.
-static STOP_AT_STEP: AtomicU64 = AtomicU64::new(u64::MAX);
+static STOP_AT_STEP: AtomicU64 = AtomicU64::new(NEVER);
+
+/// A step that no run reaches.
+const NEVER: u64 = u64::MAX;
+const MACHINE_SPEED: Pulse = Pulse { load: None, arithmetic: 1.0, wake: 1.0, sync: None };
 
 /// A Raft replica that simulates Ctrl-C at an exact step, so that the test doesn't depend on timing.
 struct InterruptingRaft {
@@ -69,6 +74,7 @@ fn measure_until(results: &mut Results, seed: u64, stop_at: u64) -> u64 {
     STOP.store(false, Relaxed);
     STEP_COUNT.store(0, Relaxed);
     STOP_AT_STEP.store(stop_at, Relaxed);
+
     results.measure(seed..seed + 1, &STOP, &|| {});
     STEP_COUNT.load(Relaxed)
 }
@@ -78,17 +84,18 @@ fn interrupted_run_stops_immediately_and_is_neither_reported_nor_saved() {
     let custom = scenario("custom").unwrap();
     let mut cells = custom.cells_of(Effort::Quick, &[&INTERRUPTING_RAFT]);
     cells[0].setting = cells[0].setting.with_all("clients=2 warm_up=10ms length=40ms").unwrap();
-    let planned = Results::new(cells, Backend::Simulator, 2, false, "");
+    let planned = Results::new(cells, Backend::Simulator, 2, PARTIAL_SCENARIO, "");
 
-    let total_steps = measure_until(&mut planned.clone(), 1, u64::MAX);
+    let total_steps = measure_until(&mut planned.clone(), 1, NEVER);
     let mut after_first_run = planned.clone();
-    measure_until(&mut after_first_run, 0, u64::MAX);
+    measure_until(&mut after_first_run, 0, NEVER);
 
     // These steps cover every phase, from the first election to the last read before the history is checked.
     for stop_at in (1..total_steps).step_by(total_steps as usize / 20).chain([total_steps]) {
         let mut results = after_first_run.clone();
         let steps = measure_until(&mut results, 1, stop_at);
         assert!(steps < stop_at + 10, "interrupted at step {stop_at} of {total_steps}, but ran until step {steps}");
+
         let point = &results.points[0];
         let seeds: Vec<u64> = point.runs.iter().map(|run| run.seed).collect();
         assert!(point.holds() && seeds == [0], "step {stop_at}: seeds {seeds:?}, {}", point.why());
@@ -100,19 +107,21 @@ fn interrupted_run_stops_immediately_and_is_neither_reported_nor_saved() {
     let directory = tempfile::tempdir().unwrap();
     let (archive, _) = Archive::open(directory.path()).unwrap();
     let experiments = [Experiment::new(custom, results)];
+
     archive.save(&experiments[0]).unwrap();
 
-    let machine_speed = Pulse { load: None, arithmetic: 1.0, wake: 1.0, sync: None };
-    let conditions = validity(&experiments, &machine_speed, &machine_speed);
+    let conditions = validity(&experiments, &MACHINE_SPEED, &MACHINE_SPEED);
     // All checks have passed, but not all runs were completed.
     assert_eq!(conditions.iter().map(|condition| condition.held).collect::<Vec<_>>(), [true, false], "{conditions:?}");
-    let text = experiments[0].table(false) + &report(&experiments, Vec::new(), &[]).lead.concat();
+
+    let text = experiments[0].table(FROM_DUE_TIME) + &report(&experiments, Vec::new(), &[]).lead.concat();
     assert!(text.contains("not measured") && !text.contains("void"), "{text}");
-    assert_eq!(experiments[0].to_json(false)["points"][0]["why"], "void: there was no run", "scripts read this text");
+    let json = experiments[0].to_json(FROM_DUE_TIME);
+    assert_eq!(json["points"][0]["why"], "void: there was no run", "scripts read this text");
 
     let mut resumed = planned;
     archive.resume(custom, &mut resumed, &(1..2));
-    assert_eq!(measure_until(&mut resumed, 1, u64::MAX), total_steps);
+    assert_eq!(measure_until(&mut resumed, 1, NEVER), total_steps);
 }
 
 /// Settings whose result depends on which node is the leader, which only a trial run can reveal.
@@ -128,13 +137,9 @@ enum Trials {
 /// Resumes a measurement from `archive`, runs it and saves it, as the `bench` command does.
 fn run_command(archive: &Archive, trials: Trials) {
     let custom = scenario("custom").unwrap();
-    let mut results = Results::new(
-        scenario_points("custom", "multi", LEADER_SENSITIVE_SETTINGS),
-        Backend::Simulator,
-        1,
-        false,
-        &set_options(LEADER_SENSITIVE_SETTINGS),
-    );
+    let cells = scenario_points("custom", "multi", LEADER_SENSITIVE_SETTINGS);
+    let options = set_options(LEADER_SENSITIVE_SETTINGS);
+    let mut results = Results::new(cells, Backend::Simulator, 1, PARTIAL_SCENARIO, &options);
     archive.resume(custom, &mut results, &(0..1));
 
     results.measure(0..1, &AtomicBool::new(false), &|| {});
@@ -149,8 +154,8 @@ fn saved_results(archive: &Archive) -> Vec<Experiment> {
 /// Returns the validity condition "All requested runs were completed" for the saved results, and their warnings.
 fn completeness_and_warnings(archive: &Archive) -> (Claim, String) {
     let experiments = saved_results(archive);
-    let machine_speed = Pulse { load: None, arithmetic: 1.0, wake: 1.0, sync: None };
-    (validity(&experiments, &machine_speed, &machine_speed).remove(1), experiments[0].warnings().join("\n"))
+    let completeness = validity(&experiments, &MACHINE_SPEED, &MACHINE_SPEED).remove(1);
+    (completeness, experiments[0].warnings().join("\n"))
 }
 
 #[test]
@@ -159,17 +164,17 @@ fn interrupted_trials_are_reported_and_do_not_erase_saved_warnings() {
     let (archive, _) = Archive::open(directory.path()).unwrap();
 
     run_command(&archive, Trials::Interrupted);
-    let (completed, warnings) = completeness_and_warnings(&archive);
-    assert!(!completed.held && completed.found.contains("missing trial runs: 1 of 1"), "{completed:?}");
+    let (completeness, warnings) = completeness_and_warnings(&archive);
+    assert!(!completeness.held && completeness.found.contains("missing trial runs: 1 of 1"), "{completeness:?}");
     assert!(warnings.contains("Warnings may be missing"), "{warnings}");
 
     run_command(&archive, Trials::Completed);
-    let (completed, warnings) = completeness_and_warnings(&archive);
-    assert!(completed.held && !warnings.contains("may be missing"), "{:?}", (&completed, &warnings));
-    assert!(warnings.contains("which node is the leader"), "{:?}", (&completed, &warnings));
+    let (completeness, warnings) = completeness_and_warnings(&archive);
+    assert!(completeness.held && !warnings.contains("may be missing"), "{:?}", (&completeness, &warnings));
+    assert!(warnings.contains("which node is the leader"), "{:?}", (&completeness, &warnings));
 
     run_command(&archive, Trials::Interrupted);
-    assert_eq!(completeness_and_warnings(&archive), (completed, warnings));
+    assert_eq!(completeness_and_warnings(&archive), (completeness, warnings));
 }
 
 #[test]
@@ -187,8 +192,8 @@ fn results_from_a_version_without_trials_do_not_count_as_interrupted() {
     }
     fs::write(&file, old_format.to_string()).unwrap();
 
-    let (completed, warnings) = completeness_and_warnings(&archive);
-    assert!(completed.held && !warnings.contains("may be missing"), "{completed:?}: {warnings}");
+    let (completeness, warnings) = completeness_and_warnings(&archive);
+    assert!(completeness.held && !warnings.contains("may be missing"), "{completeness:?}: {warnings}");
 }
 
 /// Calibrating the model of the machine is slow, so an interrupted command skips it. A figure contains predictions only
@@ -208,7 +213,7 @@ fn incomplete_measurement_is_not_calibrated() {
     }
 
     // Complete the first of two runs, and interrupt the second.
-    let mut results = Results::new(cells, Backend::Simulator, 2, false, "");
+    let mut results = Results::new(cells, Backend::Simulator, 2, PARTIAL_SCENARIO, "");
     results.measure(0..1, &AtomicBool::new(false), &|| {});
     results.measure(0..2, &AtomicBool::new(true), &|| {});
     assert!(results.points.iter().all(paxos_bench::Measured::holds));

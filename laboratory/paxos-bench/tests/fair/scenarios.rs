@@ -1,11 +1,12 @@
-//! Tests that no built-in scenario picks a winner by accident, through the nodes that clients contact, the keys that
-//! they use, or one of the benchmark's own limits.
+//! Tests that no built-in scenario picks a winner by accident, through the nodes that clients contact (`workload.ask`),
+//! the keys that they use, or one of the benchmark's own limits. *Trials* detect the last case by repeating a run with
+//! the limit relaxed.
 
 use std::sync::atomic::AtomicBool;
 
 use paxos_bench::{Cell, contenders, scenarios};
 
-use crate::{first_point_statistic, run_first_point, scenario_points};
+use crate::{FROM_DUE_TIME, first_point_statistic, run_first_point, scenario_points};
 
 /// Runs the scenario's first point and its trials, and returns the warnings, one per line.
 fn warnings_after_trials(scenario_name: &str, protocol: &str, changes: &str) -> String {
@@ -22,8 +23,11 @@ fn clients_are_spread_over_the_nodes_and_have_private_keys() {
     for name in scenarios().iter().map(|scenario| &*scenario.name) {
         for protocol in contenders().iter().map(|contender| contender.name) {
             for Cell { setting, .. } in scenario_points(name, protocol, "clients=20") {
-                assert_eq!(setting.workload.private, !["skew", "custom"].contains(&name), "{name}");
-                assert!(setting.workload.ask.is_none() || ["basic", "fast"].contains(&protocol), "{name}, {protocol}");
+                let shares_keys = ["skew", "custom"].contains(&name);
+                assert_eq!(setting.workload.private, !shares_keys, "{name}");
+
+                let is_spread = setting.workload.ask.is_none();
+                assert!(is_spread || ["basic", "fast"].contains(&protocol), "{name}, {protocol}");
             }
         }
     }
@@ -40,13 +44,12 @@ fn row_shows_measured_conflicts_and_warns_if_they_contradict_its_label() {
         ("reads=100 workload.conflict=100", 0.0..=0.0, Some("Hardly any conflicts")),
     ] {
         let experiment = run_first_point("egalitarian", "epaxos", changes);
-        let table = experiment.table(false);
+        let table = experiment.table(FROM_DUE_TIME);
 
-        assert!(
-            expected_percent.contains(&first_point_statistic(&experiment, "conflicts"))
-                && table.contains("conflicts (%)"),
-            "{table}"
-        );
+        let conflict_percent = first_point_statistic(&experiment, "conflicts");
+        assert!(expected_percent.contains(&conflict_percent), "{table}");
+        assert!(table.contains("conflicts (%)"), "{table}");
+
         let conflict_warning =
             ["More conflicts than", "Hardly any conflicts"].into_iter().find(|text| table.contains(text));
         assert_eq!(conflict_warning, expected_warning);
@@ -83,13 +86,12 @@ fn row_names_the_limit_that_determined_its_result() {
 #[ignore = "long"]
 fn sync_warning_appears_only_for_affected_rows() {
     let warns_of_syncs = |scenario_name, protocol| {
-        run_first_point(scenario_name, protocol, "clients=5").table(false).contains("three syncs in a row")
+        run_first_point(scenario_name, protocol, "clients=5").table(FROM_DUE_TIME).contains("three syncs in a row")
     };
-    assert!(
-        warns_of_syncs("custom", "epaxos")
-            && !warns_of_syncs("custom", "multi")
-            && !warns_of_syncs("regions", "epaxos")
-    );
+
+    assert!(warns_of_syncs("custom", "epaxos"));
+    assert!(!warns_of_syncs("custom", "multi"));
+    assert!(!warns_of_syncs("regions", "epaxos"));
 }
 
 /// Each write queues for 1.3 s, which is longer than a client's usual timeout. Allowing for headers, the link can carry
@@ -112,7 +114,7 @@ fn row_points_out_surprising_effects_of_its_settings() {
         ("epaxos", "workload.private=true workload.keys=1", "one key of its own"),
     ] {
         let has_remark = |changes| {
-            run_first_point("custom", protocol, &format!("clients=3 {changes}")).table(false).contains(remark)
+            run_first_point("custom", protocol, &format!("clients=3 {changes}")).table(FROM_DUE_TIME).contains(remark)
         };
         assert!(has_remark(changes) && !has_remark("network=5ms"), "{remark}");
     }

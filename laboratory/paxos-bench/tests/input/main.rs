@@ -18,14 +18,16 @@ use paxos_bench::{Cell, Effort, changed_points, contender, scenario};
 /// `changes` holds `--set` arguments separated by `&`, because a value may contain spaces. `schedule` is the text of a
 /// `--schedule` file.
 fn apply_input(protocol: &str, changes: &str, schedule: Option<&str>) -> Result<(Cell, Vec<String>), String> {
-    let custom = scenario("custom").unwrap();
+    let changes: Vec<String> = changes.split_terminator('&').map(String::from).collect();
     let schedule_file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&schedule_file, schedule.unwrap_or_default()).unwrap();
-    let changes: Vec<String> = changes.split_terminator('&').map(String::from).collect();
+    let schedule_path = schedule.map(|_| schedule_file.path());
 
+    let custom = scenario("custom").unwrap();
     let default_cells = custom.cells_of(Effort::Quick, &[contender(protocol).unwrap()]);
+
     let warnings = RefCell::new(Vec::new());
     let warn = |warning| warnings.borrow_mut().push(warning);
-    let mut cells = changed_points((custom, default_cells), &changes, schedule.map(|_| schedule_file.path()), &warn)?;
+    let mut cells = changed_points((custom, default_cells), &changes, schedule_path, &warn)?;
     Ok((cells.remove(0), warnings.take()))
 }

@@ -1,10 +1,10 @@
-//! Tests how a user's `--set` options (a [`Question`]) change the points of a scenario. A *point* is one protocol with
-//! one set of settings, at one position on a figure's curve.
+//! Tests how a user's `--set` options (a [`Question`]) change the points of a scenario. A *point* (a [`Cell`]) is one
+//! protocol with one set of settings, at one position on a figure's curve.
 
 use paxos_bench::{Cell, Effort, Fault, MILLISECOND, Question, contender, scenario};
 
 /// Returns the scenario's points after applying the space-separated `changes` and an optional fault schedule.
-fn changed_cells(
+fn overridden_points(
     scenario_name: &str,
     protocols: &[&str],
     changes: &str,
@@ -14,8 +14,8 @@ fn changed_cells(
     let changes: Vec<_> = changes.split_whitespace().map(String::from).collect();
 
     let scenario = scenario(scenario_name).unwrap();
-    let question = Question::new(&changes, faults.map(|faults| ("faults".into(), faults.into())))?;
-    question.points(scenario, scenario.cells_of(Effort::Quick, &protocols))
+    let overrides = Question::new(&changes, faults.map(|faults| ("faults".into(), faults.into())))?;
+    overrides.points(scenario, scenario.cells_of(Effort::Quick, &protocols))
 }
 
 /// Where a point appears in a figure.
@@ -29,7 +29,7 @@ struct PlottedPoint {
 }
 
 fn plotted_points(scenario_name: &str, protocols: &[&str], changes: &str) -> Vec<PlottedPoint> {
-    let cells = changed_cells(scenario_name, protocols, changes, None).unwrap();
+    let cells = overridden_points(scenario_name, protocols, changes, None).unwrap();
     let plot = |cell: Cell| PlottedPoint { series: cell.series, label: cell.panel + &cell.label, x: cell.x };
     cells.into_iter().map(plot).collect()
 }
@@ -48,9 +48,9 @@ fn list_of_values_gives_one_point_per_value() {
     assert_eq!(plotted.last(), Some(&expected));
 
     assert_eq!(plotted_points("custom", &["multi"], "nodes=[0,0],[0,0,0]").len(), 2);
-    assert!(changed_cells("custom", &["multi"], "batch=,", None).is_err());
+    assert!(overridden_points("custom", &["multi"], "batch=,", None).is_err());
 
-    let combinations = changed_cells("custom", &["multi"], "length=100ms,400ms warm_up=0,1s", None).unwrap();
+    let combinations = overridden_points("custom", &["multi"], "length=100ms,400ms warm_up=0,1s", None).unwrap();
     let lengths_and_warm_ups =
         combinations.iter().map(|cell| [cell.setting.length, cell.setting.warm_up].map(|time| time / MILLISECOND));
     assert_eq!(lengths_and_warm_ups.collect::<Vec<_>>(), [[100, 0], [100, 1_000], [400, 0], [400, 1_000]]);
@@ -59,12 +59,15 @@ fn list_of_values_gives_one_point_per_value() {
 #[test]
 fn changes_do_not_undo_each_other() {
     let setting_for =
-        |changes| changed_cells("custom", &["multi"], changes, Some("1ms heal")).unwrap().remove(0).setting;
+        |changes| overridden_points("custom", &["multi"], changes, Some("1ms heal")).unwrap().remove(0).setting;
     let forwards = setting_for("nodes=5 timing.election=300ms..400ms network=regions slow-disk=2:9");
     let backwards = setting_for("slow-disk=2:9 network=regions timing.election=300ms..400ms nodes=5");
 
     assert_eq!(forwards, backwards, "the order of the options does not matter");
-    assert_eq!((forwards.nodes.len(), forwards.network.regions.len(), forwards.faults.len()), (5, 5, 2));
+    assert_eq!(forwards.nodes.len(), 5);
+    assert_eq!(forwards.network.regions.len(), 5);
+    assert_eq!(forwards.faults.len(), 2);
+
     let (min_election_timeout, _) = forwards.timing.election;
     assert_eq!(min_election_timeout, 300 * MILLISECOND);
 }
@@ -76,35 +79,37 @@ fn nodes_and_clients_are_spread_over_a_custom_network() {
     let as_one_object = format!(r#"network={{"regions":{regions},"one_way":{one_way_delays},"jitter":0}}"#);
 
     for network in [as_one_object, format!("network.one_way={one_way_delays} network.regions={regions}")] {
-        let locations_for = |changes| {
-            let setting =
-                changed_cells("custom", &["multi"], &format!("{changes} {network}"), None).unwrap().remove(0).setting;
+        let node_and_client_locations = |changes| {
+            let all_changes = format!("{changes} {network}");
+            let setting = overridden_points("custom", &["multi"], &all_changes, None).unwrap().remove(0).setting;
             (setting.nodes, setting.clients)
         };
-        assert_eq!(locations_for("nodes=4"), (vec![0, 1, 2, 0], vec![0, 1, 2]));
-        assert_eq!(locations_for("nodes=[2,2,1] clients=[1]"), (vec![2, 2, 1], vec![1]));
+
+        assert_eq!(node_and_client_locations("nodes=4"), (vec![0, 1, 2, 0], vec![0, 1, 2]));
+        assert_eq!(node_and_client_locations("nodes=[2,2,1] clients=[1]"), (vec![2, 2, 1], vec![1]));
     }
 }
 
 #[test]
 fn faults_and_clients_adapt_to_the_changes() {
     let setting_for = |scenario_name, changes, faults| {
-        changed_cells(scenario_name, &["multi"], changes, faults).unwrap().pop().unwrap().setting
+        overridden_points(scenario_name, &["multi"], changes, faults).unwrap().pop().unwrap().setting
     };
 
     let slow_faults = setting_for("slow", "leader=2 slow-disk=1:2", None).faults.into_iter().map(|(_, fault)| fault);
     assert_eq!(slow_faults.collect::<Vec<_>>(), [Fault::SlowDisk(1, 2), Fault::Slow(2, 50)], "the leader is slow");
-    assert!(changed_cells("custom", &["multi"], "leader=5 nodes=3,5", None).is_err());
+    assert!(overridden_points("custom", &["multi"], "leader=5 nodes=3,5", None).is_err());
 
     let wide_area = setting_for("slow", "network=regions", Some("0s crash 3\n100ms restart"));
     assert_eq!(
         wide_area.faults,
         [(wide_area.warm_up - 100 * MILLISECOND, Fault::Crash(3)), (wide_area.warm_up, Fault::Restart)]
     );
-    assert!(
-        wide_area.workload.clients > 600
-            && setting_for("slow", "network=regions clients=7", None).workload.clients == 7
-    );
+
+    // A slow network gets more clients, unless the user has chosen their number.
+    assert!(wide_area.workload.clients > 600);
+    assert_eq!(setting_for("slow", "network=regions clients=7", None).workload.clients, 7);
+
     assert!(setting_for("custom", "slow-disk=2:9,3:100000", None).length < 2_000 * MILLISECOND);
 }
 

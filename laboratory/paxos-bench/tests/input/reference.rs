@@ -17,33 +17,39 @@ fn setting_as_json(changes: &str) -> Value {
 
 #[test]
 fn every_setting_is_documented() {
-    let mut paths = BTreeSet::new();
+    let mut serialised_paths = BTreeSet::new();
     // `loss=1` makes the `links` field appear.
     for (name, value) in setting_as_json("loss=1").as_object().unwrap() {
         match value.as_object() {
-            Some(fields) => paths.extend(fields.keys().map(|field| format!("{name}.{field}"))),
-            None => _ = paths.insert(name.clone()),
+            Some(fields) => serialised_paths.extend(fields.keys().map(|field| format!("{name}.{field}"))),
+            None => _ = serialised_paths.insert(name.clone()),
         }
     }
 
-    assert_eq!(paths, PATHS.iter().map(|(path, ..)| (*path).to_owned()).collect());
+    let documented_paths: BTreeSet<_> = PATHS.iter().map(|(path, ..)| (*path).to_owned()).collect();
+    assert_eq!(serialised_paths, documented_paths);
 }
 
-#[test]
-fn reference_page_matches_the_program() {
-    let defaults = setting_as_json("");
+/// Fills in the template's placeholders with the program's tables.
+fn render_page() -> String {
     let shorthand_rows =
         SHORT_NAMES.iter().map(|(name, example, description)| format!("| `{name}={example}` | {description} |"));
+
+    let defaults = setting_as_json("");
     let setting_rows = PATHS.iter().map(|(path, unit, description)| {
         let value = defaults.pointer(&format!("/{}", path.replace('.', "/")));
-        format!("| `{path}` | `{}` | {description} |", value.map_or("[]".into(), |value| format_value(value, *unit)))
+        let default_text = value.map_or("[]".into(), |value| format_value(value, *unit));
+        format!("| `{path}` | `{default_text}` | {description} |")
     });
-    let protocol_rows =
-        contenders().iter().chain(unlisted()).map(|contender @ Contender { name, about, cluster, .. }| {
-            let title = contender.display_title();
-            let thrifty = if cluster.is_some_and(|options| options.contains(&"--thrifty")) { "yes" } else { "no" };
-            format!("| `{name}` | {title} | {thrifty} | {about} |")
-        });
+
+    let protocol_rows = contenders().iter().chain(unlisted()).map(|contender| {
+        let Contender { name, about: description, cluster: cluster_options, .. } = contender;
+        let title = contender.display_title();
+        let is_thrifty = cluster_options.is_some_and(|options| options.contains(&"--thrifty"));
+        let thrifty = if is_thrifty { "yes" } else { "no" };
+        format!("| `{name}` | {title} | {thrifty} | {description} |")
+    });
+
     let fault_rows =
         FAULTS.iter().map(|(syntax, example, description)| format!("| `{syntax}` | `{example}` | {description} |"));
 
@@ -53,13 +59,22 @@ fn reference_page_matches_the_program() {
         ("{protocols}", protocol_rows.collect()),
         ("{faults}", fault_rows.collect()),
     ];
-    let template = include_str!("reference.md").to_owned();
-    let page = tables.iter().fold(template, |page, (placeholder, rows)| page.replace(placeholder, &rows.join("\n")));
+    let mut page = include_str!("reference.md").to_owned();
+    for (placeholder, rows) in tables {
+        page = page.replace(placeholder, &rows.join("\n"));
+    }
+    page
+}
+
+#[test]
+fn reference_page_matches_the_program() {
+    let page = render_page();
 
     let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/src/settings.md");
     if env::var_os("UPDATE_GOLDEN").is_some() {
         fs::write(file, &page).unwrap();
     }
+
     let page_in_book = fs::read_to_string(file).unwrap();
     assert!(
         page_in_book.lines().eq(page.lines()),

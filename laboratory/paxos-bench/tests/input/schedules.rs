@@ -3,9 +3,14 @@
 
 use std::sync::atomic::AtomicBool;
 
-use paxos_bench::{Backend, Effort, Experiment, FAULTS, Fault, MILLISECOND, Results, Setting, contender, scenario};
+use paxos_bench::{
+    Backend, Cell, Effort, Experiment, FAULTS, Fault, MILLISECOND, Results, Setting, contender, scenario,
+};
 
 use crate::apply_input;
+
+/// Makes `Experiment::table` and `to_json` measure latency from when a request was due, not from when it was sent.
+const FROM_DUE_TIME: bool = false;
 
 /// Parses a schedule for a four-second run with four nodes. Returns each fault with its time.
 fn parse_schedule(schedule: &str) -> Result<Vec<(u64, Fault)>, String> {
@@ -133,16 +138,22 @@ fn fault_without_an_effect_causes_a_warning() {
 
     // Multi-Paxos elects a new leader, which could be n2. In leaderless CASPaxos, both crashes hit n1.
     let two_crashes = "1s crash-leader\n2s crash-leader\n3s restart 2";
-    assert_eq!([warnings_for("multi", two_crashes).len(), warnings_for("cas", two_crashes).len()], [0, 2]);
+    assert_eq!(warnings_for("multi", two_crashes).len(), 0);
+    assert_eq!(warnings_for("cas", two_crashes).len(), 2);
 
     let all_effective = "1s power-off 2\n1s slow 2 5\n1s replace 2\n2s restart 2\n2s loss 5\n3s heal\n3s slow 2 1";
     assert_eq!(warnings_for("multi", all_effective), [""; 0]);
 }
 
+fn plan_one_run(cells: Vec<Cell>) -> Results {
+    let is_full_scenario = false;
+    Results::new(cells, Backend::Simulator, 1, is_full_scenario, " --schedule faults.txt")
+}
+
 /// Simulates one run of Multi-Paxos with the faults in `schedule`.
 fn run_schedule(schedule: &str) -> Experiment {
     let (cell, _) = apply_input("multi", "rate=200&length=2s", Some(schedule)).expect(schedule);
-    let mut results = Results::new(vec![cell], Backend::Simulator, 1, false, " --schedule faults.txt");
+    let mut results = plan_one_run(vec![cell]);
     results.measure(0..1, &AtomicBool::new(false), &|| {});
     Experiment::new(scenario("custom").unwrap(), results)
 }
@@ -151,13 +162,13 @@ fn run_schedule(schedule: &str) -> Experiment {
 fn table_and_json_report_a_fault_without_an_effect() {
     let experiment = run_schedule("500ms replace 2");
     let sentence = "Ignores the fault `replace 2`, because n2 is running";
-    assert!(experiment.table(false).contains(sentence));
-    assert!(experiment.to_json(false)["warnings"].to_string().contains(sentence));
+    assert!(experiment.table(FROM_DUE_TIME).contains(sentence));
+    assert!(experiment.to_json(FROM_DUE_TIME)["warnings"].to_string().contains(sentence));
 }
 
 #[test]
 fn table_shows_how_the_schedule_was_understood() {
-    let table = run_schedule("time (ms);fault;node\n500;Crash;n2\n1500;restart;-").table(false);
+    let table = run_schedule("time (ms);fault;node\n500;Crash;n2\n1500;restart;-").table(FROM_DUE_TIME);
     assert!(table.contains("\nFaults: at 500ms, n2 crashes; at 1.5s, all nodes that are down restart.\n"), "{table}");
 }
 
@@ -168,14 +179,12 @@ fn every_fault_is_restated_in_plain_english() {
     let describe = |line: &str| {
         let mut cells = scenario("custom").unwrap().cells_of(Effort::Quick, &[contender("multi").unwrap()]);
         cells[0].setting = cells[0].setting.with("nodes=4").unwrap().failing(&format!("100ms {line}")).unwrap();
-        Results::new(cells, Backend::Simulator, 1, false, " --schedule faults.txt").setup().pop().unwrap()
+        plan_one_run(cells).setup().pop().unwrap()
     };
 
     for (_, example, _) in FAULTS {
-        assert!(
-            describe(example).starts_with("Faults: at 100ms, ") && !describe(example).contains(example),
-            "{example}"
-        );
+        let description = describe(example);
+        assert!(description.starts_with("Faults: at 100ms, ") && !description.contains(example), "{example}");
     }
 
     for (line, description) in [
@@ -194,6 +203,7 @@ fn every_fault_is_restated_in_plain_english() {
 fn spreadsheet_error_in_a_round_trip_file_is_not_taken_for_a_comment() {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, "Oslo,Rome,22\n#REF!,Lima,202\n").unwrap();
+
     let error = Setting::default().with(&format!("network={}", file.path().display())).unwrap_err();
     assert!(error.contains("line 2: #REF! looks like"), "{error}");
 }
@@ -203,7 +213,7 @@ fn spreadsheet_error_in_a_round_trip_file_is_not_taken_for_a_comment() {
 #[test]
 fn restarting_one_node_leaves_the_other_down() {
     let [one_restarted, all_restarted] = ["restart 2", "restart"].map(|restart| {
-        let json = run_schedule(&format!("60ms power-off 2\n60ms crash 3\n100ms {restart}")).to_json(false);
+        let json = run_schedule(&format!("60ms power-off 2\n60ms crash 3\n100ms {restart}")).to_json(FROM_DUE_TIME);
         ["answered", "syncs"].map(|name| json["points"][0]["median"][name].as_f64().expect("a valid run"))
     });
 

@@ -50,18 +50,19 @@ fn value_that_would_be_misread_is_rejected() {
         assert!(error.contains(expected_message), "{change}: {error}");
     }
 
-    assert!(apply_input("multi", "faults=[]", Some("1ms crash 2")).unwrap_err().contains("would replace"));
+    let error = apply_input("multi", "faults=[]", Some("1ms crash 2")).unwrap_err();
+    assert!(error.contains("would replace"));
 }
 
 #[test]
 fn ambiguous_value_causes_a_warning() {
-    let warnings = |change| {
-        let (_, messages) = apply_input("multi", change, None).expect(change);
-        messages.concat()
+    let warnings_for = |change| {
+        let (_, warnings) = apply_input("multi", change, None).expect(change);
+        warnings.concat()
     };
 
-    assert!(warnings("reads=0.5").starts_with("reads=0.5 means 0.5%"));
-    assert!(warnings("network.jitter=1ms,2").starts_with("network.jitter=2 means 2 nanoseconds"));
-    assert!(warnings("costs.sync=[1,2]").contains("nanoseconds"));
-    assert_eq!(warnings("reads=0.5%&network.jitter=0&costs.sync=1..2ms"), "");
+    assert!(warnings_for("reads=0.5").starts_with("reads=0.5 means 0.5%"));
+    assert!(warnings_for("network.jitter=1ms,2").starts_with("network.jitter=2 means 2 nanoseconds"));
+    assert!(warnings_for("costs.sync=[1,2]").contains("nanoseconds"));
+    assert_eq!(warnings_for("reads=0.5%&network.jitter=0&costs.sync=1..2ms"), "");
 }
