@@ -77,6 +77,7 @@ fn run_checks(Workspace { crates, files, earlier_tags }: &Workspace) -> Vec<Fail
         published::check(crates, files),
         skipped_tests::check_early_returns(files),
         skipped_tests::check_long_tests(files),
+        skipped_tests::check_unit_tests(crates, files),
         version::check(crates, files, earlier_tags),
         width::check(files),
     ]

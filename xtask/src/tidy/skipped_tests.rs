@@ -3,7 +3,7 @@
 
 use super::Failure;
 use super::words::{contains_word, split_code_and_comment};
-use super::workspace::{TextFile, find};
+use super::workspace::{Crate, TextFile, find};
 
 /// Checks that no test returns early. A closure inside a test may return, so only the test's top-level `if`,
 /// `let … else` and `match` statements are examined.
@@ -18,7 +18,7 @@ pub(crate) fn check_early_returns(files: &[TextFile]) -> Vec<Failure> {
             let code = code.trim();
             let indentation = line.len() - line.trim_start().len();
 
-            if code == "#[test]" || code.starts_with("#[tokio::test") {
+            if is_test_attribute(code) {
                 test_indentation = Some(indentation);
             } else if code == "}" && test_indentation == Some(indentation) {
                 test_indentation = None;
@@ -60,6 +60,27 @@ pub(crate) fn check_long_tests(files: &[TextFile]) -> Vec<Failure> {
          `-- --ignored`"
     );
     files_not_run.map(|file| Failure::new(&file.path, problem, &help)).collect()
+}
+
+/// Checks that a crate whose manifest sets `test = false` has no unit tests, because cargo would never run them.
+pub(crate) fn check_unit_tests(crates: &[Crate], files: &[TextFile]) -> Vec<Failure> {
+    let has_tests = |file: &TextFile| file.text.lines().any(|line| is_test_attribute(line.trim()));
+
+    let mut failures = Vec::new();
+    for krate in crates.iter().filter(|krate| krate.skips_unit_tests) {
+        let source_dir = format!("{}/src/", krate.dir);
+        let source_files = files.iter().filter(|file| file.is_rust() && file.path.starts_with(&source_dir));
+        for file in source_files.filter(|file| has_tests(file)) {
+            let problem = "this file contains unit tests that `cargo test` never runs";
+            let help = format!("remove `test = false` from {}, or move the tests to tests/", krate.manifest_path());
+            failures.push(Failure::new(&file.path, problem, help));
+        }
+    }
+    failures
+}
+
+fn is_test_attribute(code: &str) -> bool {
+    code == "#[test]" || code.starts_with("#[tokio::test")
 }
 
 const INDENT_WIDTH: usize = 4;

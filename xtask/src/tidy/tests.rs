@@ -301,6 +301,19 @@ fn a_long_test_that_ci_never_runs_fails() {
 }
 
 #[test]
+fn a_unit_test_in_a_crate_that_skips_unit_tests_fails() {
+    let crates = [Crate { skips_unit_tests: true, ..fake_crate("a", &[]) }, fake_crate("b", &[])];
+    let files = [
+        file("crates/a/src/lib.rs", "fn untested() {}"),
+        file("crates/a/src/sync.rs", "mod tests {\n    #[test]"),
+        file("crates/a/src/async.rs", "mod tests {\n    #[tokio::test]"),
+        file("crates/a/tests/integration.rs", "#[test]"),
+        file("crates/b/src/lib.rs", "#[test]"),
+    ];
+    assert_failures(skipped_tests::check_unit_tests(&crates, &files), &["a/src/sync.rs", "a/src/async.rs"]);
+}
+
+#[test]
 fn a_file_fails_one_line_above_its_limit_and_tests_comments_and_blank_lines_do_not_count() {
     let check = |path, prefix, line_count| {
         length::check(&[file(path, &format!("{prefix}{}", "fn a() {}\n".repeat(line_count)))])

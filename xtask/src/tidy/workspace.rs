@@ -26,6 +26,8 @@ pub(crate) struct Crate {
     pub(crate) dir: String,
     /// Whether a plain `cargo build` or `cargo test` includes this crate.
     pub(crate) is_default_member: bool,
+    /// Whether the manifest sets `test = false` for the library, or for the program if there is no library.
+    pub(crate) skips_unit_tests: bool,
     pub(crate) dependencies: Vec<Dependency>,
 }
 
@@ -90,11 +92,17 @@ fn parse_crate(root: &Path, package: &Value, member_names: &BTreeSet<&str>, is_d
         is_dev: dependency["kind"] == "dev",
     });
 
+    let targets = array_or_empty(&package["targets"]);
+    let find_target =
+        |path| targets.iter().find(|target| Path::new(str_or_empty(&target["src_path"])) == dir.join(path));
+    let main_target = find_target("src/lib.rs").or_else(|| find_target("src/main.rs"));
+
     Crate {
         name: str_or_empty(&package["name"]).to_owned(),
         version: str_or_empty(&package["version"]).to_owned(),
         dir: relative_path(root, dir),
         is_default_member,
+        skips_unit_tests: main_target.is_some_and(|target| target["test"] == false),
         dependencies: dependencies.collect(),
     }
 }
@@ -123,6 +131,7 @@ pub(crate) mod fixtures {
             version: "0.1.0".to_owned(),
             dir: format!("crates/{name}"),
             is_default_member: true,
+            skips_unit_tests: false,
             dependencies,
         }
     }
