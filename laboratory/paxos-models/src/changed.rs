@@ -1,4 +1,5 @@
-//! A wrapper that modifies one aspect of a process's behaviour, for example to inject a bug or to drop some messages.
+//! A wrapper that modifies one aspect of a *process* (a node's protocol state machine), for example to inject a bug or
+//! to drop some messages.
 //!
 //! Implement [`Change`], overriding only the methods that should differ, and pair it with the process in a [`Changed`].
 
@@ -88,6 +89,7 @@ impl<P: Observed, C: Change<P>> Wrapper for Changed<P, C> {
     type Inner = P;
 
     fn inner(&self) -> &P {
-        &self.0
+        let Self(process, _) = self;
+        process
     }
 }

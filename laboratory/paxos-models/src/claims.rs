@@ -166,9 +166,9 @@ impl Claim {
 
         let limits = Limits { depth: self.depth.unwrap_or(usize::MAX), ..limits.clone() };
         let search = Search { setting: self.setting, limits, file, on_progress };
-        let options = multi::Options::default();
-        let multi_replica = |id, quorums| multi::Replica::new(id, quorums, options).tuned(self.tuning);
-        let raft_replica = |id, quorums| raft::Replica::new(id, quorums, options).tuned(self.tuning);
+        let log_options = multi::Options::default();
+        let multi_replica = |id, quorums| multi::Replica::new(id, quorums, log_options).tuned(self.tuning);
+        let raft_replica = |id, quorums| raft::Replica::new(id, quorums, log_options).tuned(self.tuning);
 
         // A state file stores the model's name, which a resumed search checks, so these names must not change.
         match &self.protocol {
@@ -181,8 +181,10 @@ impl Claim {
             Protocol::Thrifty(bounds) => search.run("multi, quiet, thrifty", bounds, |id, quorums| {
                 Changed(multi_replica(id, quorums).thrifty(true), DropHeartbeats)
             }),
-            Protocol::Partitioned(bounds) => search
-                .run("multi, apart", bounds, |id, quorums| Changed(multi_replica(id, quorums), OneWayPartition(id))),
+            Protocol::Partitioned(bounds) => {
+                let make = |id, quorums| Changed(multi_replica(id, quorums), OneWayPartition(id));
+                search.run("multi, apart", bounds, make)
+            }
             Protocol::Reconfigurable(initial_members, bounds) => {
                 search.run("multi, changing", bounds, |id, _| changeable(id, *initial_members))
             }
@@ -192,24 +194,27 @@ impl Claim {
                     replica.tuned(self.tuning)
                 })
             }
+
             Protocol::Small(bounds) => {
                 search.run("small", bounds, |id, quorums| small::Reads::new(small::Replica::new(id, quorums)))
             }
             Protocol::OfBasic(bounds) => {
-                search.run("log of basic", bounds, |id, quorums| instances::OfBasic::new(id, quorums, options))
+                search.run("log of basic", bounds, |id, quorums| instances::OfBasic::new(id, quorums, log_options))
             }
             Protocol::OfFast(bounds) => {
-                search.run("log of fast", bounds, |id, quorums| instances::OfFast::new(id, quorums, options))
+                search.run("log of fast", bounds, |id, quorums| instances::OfFast::new(id, quorums, log_options))
             }
+
             Protocol::Raft(bounds) => search.run("raft", bounds, raft_replica),
             Protocol::RaftPartitioned(bounds) => {
                 search.run("raft, apart", bounds, |id, quorums| Changed(raft_replica(id, quorums), OneWayPartition(id)))
             }
             Protocol::RaftReconfigurable(bounds) => search.run("raft, changing", bounds, |id, _| {
-                raft::Replica::new(id, majority(1), options)
+                raft::Replica::new(id, majority(1), log_options)
                     .changeable(raft::members::Commands::text())
                     .tuned(self.tuning)
             }),
+
             Protocol::Cas(bounds) => search.run("cas", bounds, CasReplica::new),
             Protocol::Epaxos(setup, bounds) => {
                 search.run_from("epaxos", bounds, &epaxos::prepared_world(setup, self.setting))
@@ -233,6 +238,7 @@ impl Claim {
             (Verdict::Holds, None) => Some(count_matches),
             (Verdict::NotExhaustive, Some(depth)) if report.progress.depth == depth => Some(count_matches),
             (Verdict::NotExhaustive, _) => None,
+            // A depth-limited claim is also out of date if its search turns out to be exhaustive.
             (Verdict::Holds, Some(_)) | (Verdict::Violated { .. }, _) => Some(false),
         }
     }
@@ -278,7 +284,7 @@ impl Search<'_> {
         self.run_from(model, bounds, &world)
     }
 
-    /// Searches the runs that start from `world`, and removes the path from any violation that it finds.
+    /// Searches the runs that start from the cluster state `world`, and removes the path from any violation it finds.
     fn run_from<P: Checkable>(
         self,
         model: &str,
@@ -303,8 +309,9 @@ impl Search<'_> {
 /// Returns fault-free bounds in which node 1 proposes `a`, node 2 proposes `b`, and so on.
 #[must_use]
 pub fn competing_proposals(proposers: u8) -> Bounds<Request<char>> {
-    let request = |id| (NodeId(id), Request::Propose(char::from(b'a' + id - 1)));
-    Bounds::requests((1..=proposers.min(26)).map(request).collect())
+    let max_proposers = 26; // one for each letter
+    let proposal_by = |id| (NodeId(id), Request::Propose(char::from(b'a' + id - 1)));
+    Bounds::requests((1..=proposers.min(max_proposers)).map(proposal_by).collect())
 }
 
 /// Returns all claims. They cover Basic Paxos, Fast Paxos, Multi-Paxos and its membership changes, leaderless logs,
@@ -324,8 +331,8 @@ pub fn named(name: &str) -> Option<Claim> {
     all().into_iter().find(|claim| claim.name == name)
 }
 
-/// Returns a setting in which records are durable as soon as they are written. As long as no node crashes, this omits
-/// no behaviour.
+/// Returns the setting for claims without the suffix `-short`. Records are durable as soon as they are written, which
+/// omits no behaviour as long as no node crashes.
 const fn full_setting(quorums: Quorums) -> Setting {
     Setting { disk: Disk::AtOnce, ..Setting::new(quorums) }
 }
@@ -364,8 +371,8 @@ fn with_one_crash<Q>(nodes: u8, bounds: Bounds<Q>) -> Bounds<Q> {
 /// Never, because the quorums defined here intersect.
 #[must_use]
 pub fn basic() -> Vec<Claim> {
-    let flexible = Quorums::flexible(NodeSet::first(4), 3, 2).expect("3 + 2 > 4");
-    let grid = Quorums::grid(NodeSet::first(4), 2).expect("two rows of two");
+    let flexible_quorums = Quorums::flexible(NodeSet::first(4), 3, 2).expect("3 + 2 > 4");
+    let grid_quorums = Quorums::grid(NodeSet::first(4), 2).expect("two rows of two");
 
     let two_requests = request_bounds(&[(1, Request::Propose('a')), (1, Request::Propose('b'))]);
     let with_duplicate = Bounds { duplicates: 1, ..competing_proposals(2) };
@@ -375,8 +382,13 @@ pub fn basic() -> Vec<Claim> {
     vec![
         claim("basic-even-crash", Setting::new(majority(4)), with_one_crash(4, competing_proposals(1)), 39_276)
             .about("4 acceptors (even), 1 proposer, 1 crash"),
-        claim("basic-flexible-crash", Setting::new(flexible), with_one_crash(4, competing_proposals(1)), 78_129)
-            .about("4 acceptors, quorums of 3 and 2, 1 proposer, 1 crash"),
+        claim(
+            "basic-flexible-crash",
+            Setting::new(flexible_quorums),
+            with_one_crash(4, competing_proposals(1)),
+            78_129,
+        )
+        .about("4 acceptors, quorums of 3 and 2, 1 proposer, 1 crash"),
         claim("basic-short", short_setting(majority(3)), competing_proposals(2), 69_278)
             .about("3 acceptors, 2 proposers *"),
         claim("basic", full_setting(majority(3)), competing_proposals(2), 777_187).about("3 acceptors, 2 proposers"),
@@ -396,10 +408,10 @@ pub fn basic() -> Vec<Claim> {
         claim("basic-retry-short", short_setting(majority(3)), with_retry, 1_033_810)
             .about("3 acceptors, 2 proposers, the first retries *")
             .max_depth(14),
-        claim("basic-flexible-short", short_setting(flexible), competing_proposals(2), 8_024_840)
+        claim("basic-flexible-short", short_setting(flexible_quorums), competing_proposals(2), 8_024_840)
             .about("4 acceptors, quorums of 3 and 2, 2 proposers *")
             .slow(),
-        claim("basic-grid-short", short_setting(grid), competing_proposals(2), 11_390_654)
+        claim("basic-grid-short", short_setting(grid_quorums), competing_proposals(2), 11_390_654)
             .about("4 acceptors, grid of 2 rows, 2 proposers *")
             .slow(),
         claim("basic-crash", Setting::new(majority(3)), with_one_crash(3, competing_proposals(2)), 16_498_949)

@@ -35,6 +35,9 @@ use paxos_quorums::Quorums;
 const ACCEPTOR_COUNT: u8 = 3;
 const VALUES: [char; 2] = ['a', 'b'];
 
+/// The node IDs in each majority of the acceptors.
+const MAJORITIES: [[u8; 2]; 3] = [[1, 2], [1, 3], [2, 3]];
+
 /// The node that proposes in every ballot. The specification has no proposers, because it doesn't matter which node
 /// proposes.
 const PROPOSER: NodeId = NodeId(1);
@@ -84,8 +87,10 @@ impl State {
         for ballot in (1..=ballots).map(|round| Ballot { round, node: PROPOSER }) {
             // The specification's `Phase1a(b)`: any ballot can start at any time.
             successors.extend(self.after_sending(Message::Prepare { ballot }));
-            successors
-                .extend(self.phase_2a(ballot).sends.into_iter().filter_map(|sent| self.after_sending(sent.message)));
+
+            for accept in self.phase_2a(ballot).sends {
+                successors.extend(self.after_sending(accept.message));
+            }
         }
 
         successors.extend((0..self.acceptors.len()).flat_map(|index| self.phase_1b_and_2b(index)));
@@ -108,19 +113,19 @@ impl State {
     /// Returns the new states that result when our own acceptor at `index` does so.
     fn phase_1b_and_2b(&self, index: usize) -> impl Iterator<Item = Self> {
         self.sent_messages.iter().filter_map(move |(from, message)| {
-            let mut stepped = self.acceptors[index].clone();
+            let mut acceptor = self.acceptors[index].clone();
             let mut out = Effects::new();
-            stepped.step(Event::Receive { from: *from, message: message.clone() }, &mut out);
+            acceptor.step(Event::Receive { from: *from, message: message.clone() }, &mut out);
 
             let id = NodeId(index as u8 + 1);
             let replies = out.sends_after_sync.into_iter().map(|sent| (id, sent.message));
             let new_replies: Vec<_> = replies.filter(|reply| !self.sent_messages.contains(reply)).collect();
-            if stepped == self.acceptors[index] && new_replies.is_empty() {
+            if acceptor == self.acceptors[index] && new_replies.is_empty() {
                 return None;
             }
 
             let mut next = self.clone();
-            next.acceptors[index] = stepped;
+            next.acceptors[index] = acceptor;
             next.sent_messages.extend(new_replies);
             Some(next)
         })
@@ -135,10 +140,12 @@ impl State {
             return out;
         }
 
-        for (quorum, value) in [[1, 2], [1, 3], [2, 3]].iter().flat_map(|quorum| VALUES.map(|value| (quorum, value))) {
-            let mut proposer = proposer_for_ballot(ballot, value);
-            for (from, message) in self.sent_messages.iter().filter(|(from, _)| quorum.contains(&from.0)) {
-                proposer.step(Event::Receive { from: *from, message: message.clone() }, &mut out);
+        for quorum in MAJORITIES {
+            for value in VALUES {
+                let mut proposer = proposer_for_ballot(ballot, value);
+                for (from, message) in self.sent_messages.iter().filter(|(NodeId(id), _)| quorum.contains(id)) {
+                    proposer.step(Event::Receive { from: *from, message: message.clone() }, &mut out);
+                }
             }
         }
         out

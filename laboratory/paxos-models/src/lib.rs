@@ -1,6 +1,6 @@
 //! The models and simulated systems that the laboratory's tools check and measure, with their expected results.
 //!
-//! - [`changed`] wraps a process to modify one aspect of its behaviour, for example to add a bug.
+//! - [`changed`] wraps a process (a node's protocol state machine) to modify its behaviour, for example to add a bug.
 //! - [`claims`] lists every model checker search that the workspace relies on, with its bounds and its expected number
 //!   of states. If one of these numbers changes, then the protocol or the simulated cluster has changed, and you must
 //!   find out why.

@@ -42,7 +42,7 @@ pub use paxos_workload::parts::{Clocked, Cluster, CustomLoad, Mix, OPTIONS, OwnN
 pub use schedule::{Schedule, ScheduleLoad};
 
 /// Checks whether the client history of a run is linearizable. The checker gives up when it reaches its memory limit,
-/// because a sweep has many other seeds to run and must stop promptly when the user interrupts it.
+/// because a *sweep* (a simulation of many seeds) has other runs to check and must stop promptly when interrupted.
 ///
 /// # Errors
 ///
@@ -62,7 +62,7 @@ struct History {
     /// The calls that have received a response or will never receive one.
     calls: Vec<Call>,
     /// 1 if the checker gave up, otherwise 0.
-    undecided: u64,
+    undecided_count: u64,
     first_problem: Option<String>,
 }
 
@@ -79,17 +79,17 @@ impl History {
         self.first_problem.get_or_insert(description);
     }
 
-    /// Returns the first recorded problem, or otherwise checks that `calls` is linearizable. Unlike `self.calls`,
-    /// `calls` includes the calls that are still pending.
-    fn find_problem(&mut self, calls: &[Call]) -> Option<String> {
+    /// Returns the first recorded problem, or otherwise checks that `all_calls` is linearizable. Unlike `self.calls`,
+    /// it includes the calls that are still pending.
+    fn find_problem(&mut self, all_calls: &[Call]) -> Option<String> {
         if self.first_problem.is_some() {
             return self.first_problem.clone();
         }
 
-        match check_history(calls) {
+        match check_history(all_calls) {
             Ok(Verdict::Linearizable { .. }) => None,
             Ok(Verdict::Undecided { .. }) => {
-                self.undecided = 1;
+                self.undecided_count = 1;
                 None
             }
             Ok(verdict) => Some(verdict.to_string()),

@@ -60,15 +60,17 @@ where
     P: Observed<Record: Serialize + DeserializeOwned> + Clone + Eq + Hash,
 {
     let (node, _) = measured_request;
-    let start = REQUEST_INTERVAL * u32::try_from(setup_requests.len()).expect("a few requests");
-    let requests = setup_requests.iter().cloned().chain([measured_request]).zip(0..);
+    let request_time = REQUEST_INTERVAL * u32::try_from(setup_requests.len()).expect("a few requests");
+    let all_requests = setup_requests.iter().cloned().chain([measured_request]);
+    let timed_requests = all_requests.zip(0..).map(|((id, request), index)| (REQUEST_INTERVAL * index, id, request));
+
     let schedule = Schedule::<P, _> {
         quorums,
         make: |id, _| make(id),
         clock: |_, _| UNREACHABLE_TIMEOUT..=UNREACHABLE_TIMEOUT,
-        requests: requests.map(|((id, request), number)| (REQUEST_INTERVAL * number, id, request)).collect(),
+        requests: timed_requests.collect(),
         cuts: Vec::new(),
-        end: start + REQUEST_INTERVAL,
+        end: request_time + REQUEST_INTERVAL,
     };
 
     let mut conditions = Conditions::calm(quorums.members().len());
@@ -78,9 +80,10 @@ where
     let sync_nanos = SYNC_DELAY.as_nanos() as u64;
     conditions.costs.sync = (sync_nanos, sync_nanos);
 
-    let load = simulate_under(&schedule, conditions, 0, &mut ()).load;
+    let seed = 0;
+    let load = simulate_under(&schedule, conditions, seed, &mut ()).load;
     let (response_time, ..) = load.outputs.iter().find(|(_, id, output)| *id == node && is_response(output))?;
-    let elapsed = *response_time - start;
+    let elapsed = *response_time - request_time;
 
     // The client's request and the response add 2 messages and 2 delays.
     Some(Price {

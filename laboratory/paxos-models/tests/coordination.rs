@@ -11,7 +11,8 @@ use paxos_sweep as _;
 
 /// Returns `full_count` seeds if `PAXOS_FULL` is set, and a quarter as many otherwise.
 fn seeds(full_count: u64) -> Range<u64> {
-    0..if std::env::var_os("PAXOS_FULL").is_some() { full_count } else { full_count / 4 }
+    let is_full_run = std::env::var_os("PAXOS_FULL").is_some();
+    if is_full_run { 0..full_count } else { 0..full_count / 4 }
 }
 
 conformance!(
@@ -25,18 +26,19 @@ conformance!(
 #[test]
 fn watches_and_leases_survive_membership_changes() {
     let system = coordination(3, |member: Member| member).spare(2);
-    let mut totals = BTreeMap::new();
+    let mut event_counts = BTreeMap::new();
 
     for seed in seeds(12) {
         let run = simulate(&system, seed, &mut ());
         assert_eq!(run.violation, None, "seed {seed}");
+
         for (name, count) in run.load.tally().into_iter().chain([("changes", run.load.changes())]) {
-            *totals.entry(name).or_insert(0) += count;
+            *event_counts.entry(name).or_insert(0) += count;
         }
     }
 
     // The runs prove little unless each of these events has actually occurred.
     for name in ["writes", "reads", "events", "watches continued", "grants and renewals", "changes"] {
-        assert!(totals.get(name).is_some_and(|count| *count > 0), "no {name}: {totals:?}");
+        assert!(event_counts.get(name).is_some_and(|count| *count > 0), "no {name}: {event_counts:?}");
     }
 }

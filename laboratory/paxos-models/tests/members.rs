@@ -13,20 +13,22 @@ use paxos_sweep as _;
 #[test]
 fn multi_paxos_changes_its_members_despite_faults() {
     let seed_count = if std::env::var_os("PAXOS_FULL").is_some() { 60 } else { 15 };
-    for (window, thrifty, leased) in [(1, false, false), (2, true, false), (3, false, true)] {
+
+    // A thrifty leader contacts only as many acceptors as it needs, and a leased one serves reads under a lease.
+    for (window, is_thrifty, has_leases) in [(1, false, false), (2, true, false), (3, false, true)] {
         let system = simulated::multi(3, |id, quorums, options| {
             let replica = paxos_multi::Replica::new(id, quorums, paxos_multi::Options { window, ..options });
-            replica.thrifty(thrifty).leased(leased).changeable(Commands::text())
+            replica.thrifty(is_thrifty).leased(has_leases).changeable(Commands::text())
         });
         let system = system.spare(3);
 
-        let mut settled_changes = 0;
+        let mut completed_changes = 0;
         for seed in 0..seed_count {
             let run = simulate(&system, seed, &mut ());
             assert_eq!(run.violation, None, "seed {seed}");
-            settled_changes += run.load.changes();
+            completed_changes += run.load.changes();
         }
 
-        assert!(settled_changes >= seed_count, "only {settled_changes} changes in {seed_count} runs");
+        assert!(completed_changes >= seed_count, "only {completed_changes} changes in {seed_count} runs");
     }
 }

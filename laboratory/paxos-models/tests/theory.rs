@@ -14,7 +14,7 @@ use paxos_models::theory::{Price, price};
 use paxos_multi::Options;
 use paxos_process::{NodeId, NodeSet, Process as _};
 use paxos_quorums::Quorums;
-// `paxos-sweep` has already compiled most protocols and their worlds, and linking it lets the compiler reuse them.
+// `paxos-sweep` has already compiled most of these simulations, and linking it lets the compiler reuse them.
 use paxos_sweep as _;
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -60,7 +60,8 @@ fn assert_cost(name: &str, measure: impl Fn(u8) -> Option<Price>, expected_cost:
     assert_eq!(costs, [3, 5, 7].map(expected_cost), "{name}");
 }
 
-/// The cost of a decision that runs both phases.
+/// The cost of a decision that runs both phases. Each other node accounts for five messages (two for each phase and one
+/// with the chosen value), and the client for two.
 fn two_phase_cost(nodes: u32) -> Price {
     Price { messages: 5 * (nodes - 1) + 2, delays: 6, syncs: 3, all_syncs: 2 * nodes + 1 }
 }
@@ -126,10 +127,8 @@ fn fast_paxos_takes_one_round_trip() {
         &requests,
         is_learned,
     );
-    assert_cost("Fast Paxos, by its client", measure, |nodes| Price {
-        messages: 5 * nodes,
-        ..fast_ballot_cost(nodes, 5)
-    });
+    let expected_cost = |nodes| Price { messages: 5 * nodes, ..fast_ballot_cost(nodes, 5) };
+    assert_cost("Fast Paxos, by its client", measure, expected_cost);
 }
 
 /// The node also records that the value is chosen. That needs no extra sync, because the record is written later,
@@ -144,9 +143,9 @@ fn a_leaderless_slot_costs_the_same_as_a_single_decision() {
     for (node, name, messages_per_peer) in
         [(1, "A log of Fast Paxos, its coordinator", 3), (2, "A log of Fast Paxos, another node", 5)]
     {
-        assert_cost(name, measurement(fast_quorums, fast_log, &proposal_at(node), is_chosen), |nodes| {
-            fast_ballot_cost(nodes, messages_per_peer)
-        });
+        let proposal = proposal_at(node);
+        let measure = measurement(fast_quorums, fast_log, &proposal, is_chosen);
+        assert_cost(name, measure, |nodes| fast_ballot_cost(nodes, messages_per_peer));
     }
 }
 
@@ -168,11 +167,9 @@ fn multi_paxos(id: NodeId, quorums: Quorums) -> paxos_multi::Replica<String> {
 fn multi_paxos_and_raft_cost_the_same() {
     let requests =
         [multi::Request::Campaign, multi::Request::Propose("a".to_owned())].map(|request| (CONTACT_NODE, request));
-    assert_cost(
-        "Multi-Paxos, stable leader",
-        measurement(majority, multi_paxos, &requests, is_chosen),
-        stable_leader_cost,
-    );
+
+    let measure = measurement(majority, multi_paxos, &requests, is_chosen);
+    assert_cost("Multi-Paxos, stable leader", measure, stable_leader_cost);
 
     let raft = |id, quorums| paxos_raft::Replica::new(id, quorums, Options::default());
     assert_cost("Raft, stable leader", measurement(majority, raft, &requests, is_chosen), stable_leader_cost);
@@ -188,16 +185,13 @@ fn a_thrifty_leader_pays_only_for_a_quorum() {
     let requests =
         [multi::Request::Campaign, multi::Request::Propose("a".to_owned()), multi::Request::Propose("b".to_owned())];
     let requests = requests.map(|request| (CONTACT_NODE, request));
-    assert_cost("Multi-Paxos, thrifty", measurement(majority, thrifty, &requests, is_chosen), |nodes| {
-        stable_leader_cost(nodes / 2 + 1)
-    });
+
+    let measure = measurement(majority, thrifty, &requests, is_chosen);
+    assert_cost("Multi-Paxos, thrifty", measure, |nodes| stable_leader_cost(nodes / 2 + 1));
 
     let flexible_quorums = |nodes| Quorums::flexible(NodeSet::first(nodes), nodes - 1, 2).expect("n - 1 + 2 > n");
-    assert_cost(
-        "Flexible Paxos, 2 choose, thrifty",
-        measurement(flexible_quorums, thrifty, &requests, is_chosen),
-        |_| stable_leader_cost(2),
-    );
+    let measure = measurement(flexible_quorums, thrifty, &requests, is_chosen);
+    assert_cost("Flexible Paxos, 2 choose, thrifty", measure, |_| stable_leader_cost(2));
 }
 
 /// Any node can change a register without a leader, by running both phases. The next change at the same node needs only
@@ -210,12 +204,11 @@ fn a_register_costs_two_phases_and_then_one() {
     let changes = [change("a"), change("b")];
 
     let first_change_cost = |nodes| Price { messages: 4 * (nodes - 1) + 2, delays: 6, syncs: 2, all_syncs: 2 * nodes };
-    assert_cost("CASPaxos", measurement(majority, make, &changes[1..], |_| true), first_change_cost);
-    assert_cost(
-        "CASPaxos, at the same node again",
-        measurement(majority, make, &changes, |_| true),
-        stable_leader_cost,
-    );
+    let measure_first = measurement(majority, make, &changes[1..], |_| true);
+    assert_cost("CASPaxos", measure_first, first_change_cost);
+
+    let measure_second = measurement(majority, make, &changes, |_| true);
+    assert_cost("CASPaxos, at the same node again", measure_second, stable_leader_cost);
 }
 
 /// A read takes as many messages as a write, because the leader confirms with all other nodes that it is still the
@@ -234,14 +227,13 @@ fn a_read_with_a_leader_needs_no_sync() {
 #[test]
 fn egalitarian_paxos_takes_one_round_trip_or_two() {
     use paxos::epaxos::{CommandId, Content, Deps, Note, Output, Record, Replica, Request};
+
     let requests = [(CONTACT_NODE, Request::Propose(Note::Append('x', "a".to_owned())))];
     let is_response = |output: &Output<Note>| matches!(output, Output::Executed { is_asked: true, .. });
+
     let fast_path_cost = |nodes| Price { syncs: 3, all_syncs: nodes + 1 + nodes, ..fast_ballot_cost(nodes, 3) };
-    assert_cost(
-        "Egalitarian Paxos, fast path",
-        measurement(majority, Replica::new, &requests, is_response),
-        fast_path_cost,
-    );
+    let measure = measurement(majority, Replica::new, &requests, is_response);
+    assert_cost("Egalitarian Paxos, fast path", measure, fast_path_cost);
 
     // Only the other nodes have seen a conflicting command. The owner knows only that it was committed as a no-op.
     let with_conflict = |id, quorums| {
@@ -260,9 +252,6 @@ fn egalitarian_paxos_takes_one_round_trip_or_two() {
     };
 
     let slow_path_cost = |nodes| Price { all_syncs: 2 * nodes + nodes, ..two_phase_cost(nodes) };
-    assert_cost(
-        "Egalitarian Paxos, slow path",
-        measurement(majority, with_conflict, &requests, is_response),
-        slow_path_cost,
-    );
+    let measure = measurement(majority, with_conflict, &requests, is_response);
+    assert_cost("Egalitarian Paxos, slow path", measure, slow_path_cost);
 }

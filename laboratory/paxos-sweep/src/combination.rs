@@ -1,4 +1,5 @@
-//! The parameters that define one run of a sweep: its service, cluster size, features and faults.
+//! The parameters that define one run of a *sweep* (a simulation of many seeds): its service, cluster size, features
+//! and faults. This file also picks the run's quorums and election timeouts.
 
 use std::{collections::BTreeMap, fmt, ops::RangeInclusive, time::Duration};
 
@@ -20,7 +21,7 @@ pub struct Combination {
     pub seed: u64,
     /// The name of the protocol or service.
     pub protocol: String,
-    /// The name of the mutant to run in place of the correct code, if any.
+    /// The name of the *mutant* (a version with a deliberate bug) to run in place of the correct code, if any.
     pub mutant: Option<String>,
     /// The number of initial members.
     pub nodes: u8,
@@ -71,8 +72,9 @@ impl Combination {
 
 impl fmt::Display for Faults {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let aims = self.aims.iter().map(|aim| aim.word().to_owned());
-        f.write_str(&comma_separated(self.kinds.iter().map(|kind| kind.word()).chain(aims)))
+        let random_faults = self.kinds.iter().map(|kind| kind.word());
+        let targeted_faults = self.aims.iter().map(|aim| aim.word().to_owned());
+        f.write_str(&comma_separated(random_faults.chain(targeted_faults)))
     }
 }
 
@@ -83,7 +85,8 @@ pub(crate) fn comma_separated(words: impl Iterator<Item = String>) -> String {
 
 /// Picks the initial quorums for a run with [`Feature::Quorums`].
 fn pick_non_majority_quorums(seed: u64, nodes: u8) -> Quorums {
-    let rule_text = non_majority_rules(nodes).choose(&mut rng_stream(seed, 3)).expect("there are rules");
+    let rule_text =
+        non_majority_rules(nodes).choose(&mut rng_stream(seed, RandomPart::Quorums)).expect("there are rules");
     let rule: Rule = rule_text.parse().expect("the rule is valid");
     rule.of(NodeSet::first(nodes)).expect("the rule fits these nodes")
 }
@@ -92,7 +95,7 @@ fn pick_non_majority_quorums(seed: u64, nodes: u8) -> Quorums {
 /// time, and some also wait a long time before they help to elect another. Nodes that aren't in the result use the
 /// default.
 pub(crate) fn pick_election_timeouts(seed: u64, nodes: u8) -> BTreeMap<NodeId, RangeInclusive<Duration>> {
-    let mut rng = rng_stream(seed, 4);
+    let mut rng = rng_stream(seed, RandomPart::ElectionTimeouts);
     let ms = Duration::from_millis;
     let pick_timeout = |id| match rng.random_range(0..6) {
         0 => Some((id, ms(800)..=ms(1_600))),
@@ -112,10 +115,27 @@ pub(crate) const fn non_majority_rules(nodes: u8) -> &'static [&'static str] {
     }
 }
 
-/// Returns an independent stream of random numbers for one `part` of the run with this `seed`. Stream numbers below 16
-/// are reserved for the simulation and its workload.
-pub(crate) fn rng_stream(seed: u64, part: u64) -> ChaCha8Rng {
+/// The parts of a run that have their own stream of random numbers. Renumbering one changes the runs of existing seeds.
+#[derive(Clone, Copy)]
+pub(crate) enum RandomPart {
+    Service = 0,
+    FeaturesAndSize = 1,
+    Faults = 2,
+    Quorums = 3,
+    ElectionTimeouts = 4,
+    UpgradeOperator = 5,
+    UpdatesFeature = 6,
+    SlipsFeature = 7,
+    ClustersFeature = 8,
+    HostConditions = 9,
+    UntunedFeature = 11,
+    UnlikeFeature = 12,
+}
+
+/// Returns the random numbers for one `part` of the run with this `seed`. Stream numbers below 16 are reserved for the
+/// simulation and its workload.
+pub(crate) fn rng_stream(seed: u64, part: RandomPart) -> ChaCha8Rng {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
-    rng.set_stream(16 + part);
+    rng.set_stream(16 + part as u64);
     rng
 }

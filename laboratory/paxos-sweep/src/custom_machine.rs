@@ -127,6 +127,17 @@ impl UpgradableNode {
         with_service!(&self.service, service => service.replica())
     }
 
+    fn is_upgrade_installed(&self) -> bool {
+        let Function(flag) = &self.is_upgraded;
+        flag.get()
+    }
+
+    /// Installs version 2, or version 1 if `is_upgraded` is false. It takes effect when the node next starts.
+    fn install_program(&self, is_upgraded: bool) {
+        let Function(flag) = &self.is_upgraded;
+        flag.set(is_upgraded);
+    }
+
     fn machine(&self) -> &dyn Comparable {
         with_service!(&self.service, service => service.machine())
     }
@@ -136,7 +147,7 @@ impl UpgradableNode {
     fn installed_service(&self, replica: Replica<Batch>) -> VersionedService {
         let options = with_service!(&self.service, service => service.options());
         let tuning = replica.tuning();
-        if self.is_upgraded.0.get() {
+        if self.is_upgrade_installed() {
             VersionedService::V2(Service::of(replica, options).changeable().tuned(tuning))
         } else {
             VersionedService::V1(Service::of(replica, options).changeable().tuned(tuning))
@@ -214,6 +225,7 @@ impl Process for UpgradableNode {
     }
 }
 
+/// Lets the invariants inspect the node, by forwarding to its replica or service.
 impl Observed for UpgradableNode {
     type Decree = <Replica<Batch> as Observed>::Decree;
 

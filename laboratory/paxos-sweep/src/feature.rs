@@ -1,4 +1,5 @@
-//! The optional features that a seed can enable, and the services that support them.
+//! The optional features that a simulated run can enable, the services that support them, and each service's share of
+//! the seeds.
 
 use std::{fmt, str::FromStr};
 
@@ -51,13 +52,15 @@ impl Feature {
     /// Returns the feature's name on the command line.
     #[must_use]
     pub const fn name(self) -> &'static str {
-        self.names()[0]
+        let [name, _] = self.names();
+        name
     }
 
     /// Returns the name of the counter for runs that have this feature.
     #[must_use]
     pub const fn counter_name(self) -> &'static str {
-        self.names()[1]
+        let [_, counter_name] = self.names();
+        counter_name
     }
 
     /// Returns the command-line name and the counter name.
@@ -84,6 +87,7 @@ impl Feature {
         use Feature::{
             Clusters, Joined, Leases, Members, Quorums, Slips, Snapshots, Thrifty, Uneven, Unlike, Untuned, Updates,
         };
+
         match protocol {
             "own" | "etcd" => &[Leases, Members, Quorums, Thrifty, Joined, Snapshots, Uneven, Updates],
             "host" => &[Leases, Members, Quorums, Thrifty, Snapshots, Slips, Clusters],

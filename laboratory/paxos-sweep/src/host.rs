@@ -1,5 +1,5 @@
-//! Connects a sweep to `paxos-host-sim`, which simulates the `host` and `host-raft` services. The *host* is the logic
-//! that nodes, clients and tools run around a protocol.
+//! Connects a *sweep* (a simulation of many seeds) to `paxos-host-sim`, which simulates the `host` and `host-raft`
+//! services. The *host* is the logic that nodes, clients and tools run around a protocol.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use rand::RngExt;
 
 use crate::{
     Combination, ExtraOutputs, Feature, Outcome, SweepMutant,
-    combination::rng_stream,
+    combination::{RandomPart, rng_stream},
     simulated::{RunScript, Simulation},
 };
 
@@ -27,10 +27,13 @@ pub(crate) struct HostSimulation<'a> {
 
 impl Simulation for HostSimulation<'_> {
     fn pick_conditions(&self, seed: u64) -> Conditions {
-        let mut rng = rng_stream(seed, 9);
-        let fault_duration = [3_000, 8_000, 20_000, 20_000][rng.random_range(0..4)] * NANOS_PER_MILLISECOND;
-        let strikes = FAULTS.into_iter().filter(|_| rng.random_bool(0.7)).map(|kind| (kind, fault_duration)).collect();
-        Conditions { strikes, lasting: fault_duration, ..Conditions::default() }
+        let mut rng = rng_stream(seed, RandomPart::HostConditions);
+        let duration_ms = [3_000, 8_000, 20_000, 20_000][rng.random_range(0..4)];
+        let duration_nanos = duration_ms * NANOS_PER_MILLISECOND;
+
+        let fault_kinds = FAULTS.into_iter().filter(|_| rng.random_bool(0.7));
+        let strikes = fault_kinds.map(|kind| (kind, duration_nanos)).collect();
+        Conditions { strikes, lasting: duration_nanos, ..Conditions::default() }
     }
 
     fn run(&self, conditions: Conditions, seed: u64, _: ExtraOutputs) -> Outcome {
@@ -57,6 +60,7 @@ impl Simulation for HostSimulation<'_> {
 
         let mut counts = Counts::new();
         counts.choices = run.turns;
+
         let step_bytes = run.steps.iter().flat_map(|step| step.bytes());
         let fingerprint = step_bytes.fold(run.turns, |hash, byte| hash.wrapping_mul(31) ^ u64::from(byte));
 
@@ -80,11 +84,11 @@ impl Simulation for HostSimulation<'_> {
         should_continue: &mut dyn FnMut() -> bool,
     ) -> Conditions {
         let mut still_fails = |conditions: &Conditions| {
-            should_continue()
-                && self
-                    .run(conditions.clone(), seed, ExtraOutputs::default())
-                    .violation
-                    .is_some_and(|found| found.is_like(violation))
+            if !should_continue() {
+                return false;
+            }
+            let outcome = self.run(conditions.clone(), seed, ExtraOutputs::default());
+            outcome.violation.is_some_and(|found| found.is_like(violation))
         };
 
         // Each iteration removes something, so the loop terminates.
@@ -94,6 +98,7 @@ impl Simulation for HostSimulation<'_> {
         smallest
     }
 
+    /// Returns `None`, because a script can't express a run of the host.
     fn script(&self, _: Conditions, _: u64, _: Header, _: Option<&mut dyn FnMut(usize) -> bool>) -> Option<RunScript> {
         None
     }
@@ -101,17 +106,19 @@ impl Simulation for HostSimulation<'_> {
 
 /// Returns the variations of `conditions` that have a shorter fault phase or one fewer kind of fault.
 fn smaller_conditions(conditions: &Conditions) -> Vec<Conditions> {
-    let durations =
-        [1, 4, 6, 7].map(|eighths| conditions.lasting / NANOS_PER_MILLISECOND * eighths / 8 * NANOS_PER_MILLISECOND);
-    let with_shorter_phase = durations
+    let duration_ms = conditions.lasting / NANOS_PER_MILLISECOND;
+    let shorter_durations = [1, 4, 6, 7].map(|eighths| duration_ms * eighths / 8 * NANOS_PER_MILLISECOND);
+    let with_shorter_phase = shorter_durations
         .into_iter()
-        .filter(|lasting| *lasting > 0)
-        .map(|lasting| Conditions { lasting, ..conditions.clone() });
+        .filter(|nanos| *nanos > 0)
+        .map(|nanos| Conditions { lasting: nanos, ..conditions.clone() });
+
     let with_fewer_faults = (0..conditions.strikes.len()).map(|index| {
         let mut candidate = conditions.clone();
         candidate.strikes.remove(index);
         candidate
     });
+
     with_shorter_phase.chain(with_fewer_faults).collect()
 }
 

@@ -17,7 +17,8 @@
 //! - `feature.rs` lists the features and the services that support them.
 //! - `combination.rs` defines one run, `plan.rs` generates it from a seed, and `run.rs` executes it.
 //! - `systems.rs` creates the run's simulated cluster, and `simulated.rs` hides that cluster's concrete type. `host.rs`
-//!   provides another such cluster, and `custom_machine.rs` provides the nodes for the `own` service.
+//!   provides a cluster of complete nodes, and `custom_machine.rs` provides nodes with a user-defined state machine
+//!   (the `own` service).
 //! - `shrink.rs` shrinks a failing run.
 //! - `mutants.rs` defines nine mutants (deliberate bugs), which the tests use to show that a sweep finds bugs of this
 //!   kind.

@@ -1,8 +1,8 @@
-//! The mutants that only a sweep detects. Each introduces a bug in the host or in the interaction between two
-//! features, by removing the rule that prevents it.
+//! The *mutants* (deliberate bugs), named X1 to X9, that only a *sweep* (a simulation of many seeds) detects. Each
+//! removes a rule from the *host* (the logic around a protocol) or from the interaction between two features.
 //!
-//! These bugs need clocks, a driver or an old copy of a disk to show up, so they aren't in the kill matrix of
-//! `paxos-mutants`. They run with the same combinations as the correct code.
+//! These bugs need clocks, a driver or an old copy of a disk to show up, so `paxos-mutants` doesn't test them. They run
+//! with the same settings as the correct code. `systems.rs` and `host.rs` enable those that have no type here.
 
 use std::{fmt, str::FromStr};
 
@@ -91,7 +91,8 @@ pub(crate) struct TimerBug {
 
 impl TimerBug {
     pub(crate) fn new(mutant: SweepMutant) -> Self {
-        Self { timeouts_to_ignore: (mutant == SweepMutant::X7).then_some(0), ..Self::default() }
+        let timeouts_to_ignore = if mutant == SweepMutant::X7 { Some(0) } else { None };
+        Self { timeouts_to_ignore, ..Self::default() }
     }
 }
 
@@ -136,7 +137,7 @@ impl Change<Replica<String>> for TimerBug {
 pub(crate) struct OvertakenLeaseTimer;
 
 impl Change<Member> for OvertakenLeaseTimer {
-    /// Messages may overtake a timer that is waiting for them, so this lets them overtake every timer.
+    /// Lets messages overtake every timer, by claiming that each timer is waiting for them.
     fn awaited(&self, _: &Member, _: <Member as Process>::Timer) -> Option<Awaited> {
         Some(Awaited::Others)
     }

@@ -1,4 +1,7 @@
-//! The settings that all runs of a sweep share, and how each seed picks the rest.
+//! The settings that all runs of a *sweep* (a simulation of many seeds) share, and how each seed picks the rest.
+//!
+//! An *aim* is a targeted fault, which waits for a rare moment to strike. A *mutant* is a version of the code with a
+//! deliberate bug, and the *host* is the logic that nodes, clients and tools run around a protocol.
 
 use std::time::Duration;
 
@@ -10,7 +13,7 @@ use rand::{RngExt, seq::IndexedRandom};
 
 use crate::{
     Combination, Faults, Feature, SERVICES, SweepMutant,
-    combination::{non_majority_rules, rng_stream},
+    combination::{RandomPart, non_majority_rules, rng_stream},
 };
 
 /// The settings that the user has fixed for a sweep. Each seed picks its own value for every setting that is `None`.
@@ -72,59 +75,58 @@ impl Plan {
         }
 
         for feature in self.features.iter().flatten() {
-            let problem = match (feature, self.protocol.as_deref(), self.nodes) {
-                (Feature::Members, ..) if self.spare.is_some_and(|spare| spare > 0) => continue,
-                _ if self.has_protocol_mutant() && *feature != Feature::Snapshots => {
-                    "this mutant doesn't support that feature"
-                }
-                (_, Some(protocol), _) if !Feature::supported_by(protocol).contains(feature) => {
-                    "this protocol doesn't support that feature"
-                }
-                (Feature::Members | Feature::Quorums | Feature::Joined, ..) if self.is_traced => {
-                    "the file written by --trace can't represent that feature"
-                }
-                (Feature::Members, ..) if self.spare == Some(0) => {
-                    "membership changes require spare nodes, but --spare is 0"
-                }
-                (Feature::Members, _, Some(..3)) => "it requires at least 3 nodes, because a node may lose its disk",
-                (Feature::Quorums, ..) if self.feature_override(Feature::Members) == Some(true) => {
-                    "runs with membership changes always start with majority quorums"
-                }
-                (Feature::Quorums, _, Some(nodes)) if non_majority_rules(nodes).is_empty() => {
-                    "it requires 4 or 5 nodes"
-                }
-                _ => continue,
-            };
-            return Err(format!("cannot use --with {feature}: {problem}"));
+            if let Some(problem) = self.feature_conflict(*feature) {
+                return Err(format!("cannot use --with {feature}: {problem}"));
+            }
         }
         Ok(())
+    }
+
+    /// Returns the reason why this plan can't have `feature`, if there is one.
+    fn feature_conflict(&self, feature: Feature) -> Option<&'static str> {
+        let problem = match (feature, self.protocol.as_deref(), self.nodes) {
+            (Feature::Members, ..) if self.spare.is_some_and(|spare| spare > 0) => return None,
+            _ if self.has_protocol_mutant() && feature != Feature::Snapshots => {
+                "this mutant doesn't support that feature"
+            }
+            (_, Some(protocol), _) if !Feature::supported_by(protocol).contains(&feature) => {
+                "this protocol doesn't support that feature"
+            }
+            (Feature::Members | Feature::Quorums | Feature::Joined, ..) if self.is_traced => {
+                "the file written by --trace can't represent that feature"
+            }
+            (Feature::Members, ..) if self.spare == Some(0) => {
+                "membership changes require spare nodes, but --spare is 0"
+            }
+            (Feature::Members, _, Some(..3)) => "it requires at least 3 nodes, because a node may lose its disk",
+            (Feature::Quorums, ..) if self.feature_override(Feature::Members) == Some(true) => {
+                "runs with membership changes always start with majority quorums"
+            }
+            (Feature::Quorums, _, Some(nodes)) if non_majority_rules(nodes).is_empty() => "it requires 4 or 5 nodes",
+            _ => return None,
+        };
+        Some(problem)
     }
 
     /// Picks the combination for `seed`. Each part of it uses its own stream of random numbers, so fixing one part
     /// doesn't change the others, and a combination's [flags](Combination::flags) reproduce the same run.
     #[must_use]
     pub fn combination_for(&self, seed: u64) -> Combination {
-        let protocol = self.protocol.clone().unwrap_or_else(|| {
-            let candidates = SERVICES.iter().filter(|(name, _)| self.is_eligible_service(name)).collect::<Vec<_>>();
-            let service = candidates.choose_weighted(&mut rng_stream(seed, 0), |(_, weight)| *weight);
-            service.expect("`check` has found a service").0.to_owned()
-        });
+        let protocol = self.protocol.clone().unwrap_or_else(|| self.pick_service(seed));
 
         // Make the random choices first, whether or not the plan overrides them.
-        let mut rng = rng_stream(seed, 1);
-        let focus = FOCUS_CHOICES
-            .choose(&mut rng)
-            .copied()
-            .flatten()
-            .filter(|aim| self.allows_aim(*aim) && !is_host(&protocol));
+        let mut rng = rng_stream(seed, RandomPart::FeaturesAndSize);
+        let random_focus = FOCUS_CHOICES.choose(&mut rng).copied().flatten();
+        let focus = random_focus.filter(|aim| self.allows_aim(*aim) && !is_host(&protocol));
+
         // The features that only a few services support use their own streams, so that they don't affect the other
         // services' runs.
         let is_picked = Feature::ALL.map(|feature| match feature {
-            Feature::Updates => rng_stream(seed, 6).random_bool(0.7),
-            Feature::Slips => rng_stream(seed, 7).random_bool(0.8),
-            Feature::Clusters => rng_stream(seed, 8).random_bool(0.6),
-            Feature::Untuned => rng_stream(seed, 11).random_bool(0.2),
-            Feature::Unlike => rng_stream(seed, 12).random_bool(0.3),
+            Feature::Updates => rng_stream(seed, RandomPart::UpdatesFeature).random_bool(0.7),
+            Feature::Slips => rng_stream(seed, RandomPart::SlipsFeature).random_bool(0.8),
+            Feature::Clusters => rng_stream(seed, RandomPart::ClustersFeature).random_bool(0.6),
+            Feature::Untuned => rng_stream(seed, RandomPart::UntunedFeature).random_bool(0.2),
+            Feature::Unlike => rng_stream(seed, RandomPart::UnlikeFeature).random_bool(0.3),
             Feature::Members if is_host(&protocol) => rng.random_bool(0.75),
             _ => rng.random_bool(feature_probability(feature, focus)),
         });
@@ -143,33 +145,43 @@ impl Plan {
         let nodes = self.nodes.unwrap_or(if can_vary_size { random_nodes.max(min_nodes) } else { min_nodes });
         features.retain(|feature| *feature != Feature::Quorums || !non_majority_rules(nodes).is_empty());
 
-        let mutant = self.mutant.clone();
         let mut faults = self.pick_faults(seed, focus);
-        let max_fault_duration = self.max_fault_duration;
-        faults.aims.retain(|aim| (protocol.as_str(), *aim) != ("small", Aim::OldCopy));
+        if protocol == "small" {
+            faults.aims.retain(|aim| *aim != Aim::OldCopy);
+        }
         if is_host(&protocol) {
             faults.kinds.retain(|kind| FAULTS.contains(kind));
             faults.aims.retain(|aim| HOST_AIMS.contains(aim));
         }
 
+        let mutant = self.mutant.clone();
+        let max_fault_duration = self.max_fault_duration;
         Combination { seed, protocol, mutant, nodes, spare, features, faults, max_fault_duration }
+    }
+
+    fn pick_service(&self, seed: u64) -> String {
+        let candidates: Vec<_> = SERVICES.iter().filter(|(name, _)| self.is_eligible_service(name)).collect();
+        let service = candidates.choose_weighted(&mut rng_stream(seed, RandomPart::Service), |(_, weight)| *weight);
+        let (name, _) = **service.expect("`check` has found a service");
+        name.to_owned()
     }
 
     /// Picks the targeted faults, and the kinds of random faults from which
     /// [`Conditions::swarm`](paxos_sim::timed::Conditions::swarm) later selects.
     fn pick_faults(&self, seed: u64, focus: Option<Aim>) -> Faults {
-        let mut rng = rng_stream(seed, 2);
+        let mut rng = rng_stream(seed, RandomPart::Faults);
+        let aim_probability = if focus.is_some() { 0.1 } else { 0.3 };
         let mut aims = Aim::ALL.to_vec();
-        aims.retain(|aim| {
-            rng.random_bool(if focus.is_some() { 0.1 } else { 0.3 }) && self.allows_aim(*aim) || focus == Some(*aim)
-        });
+        aims.retain(|aim| (rng.random_bool(aim_probability) && self.allows_aim(*aim)) || focus == Some(*aim));
 
         if let Some(allowed) = &self.faults {
             aims.retain(|aim| allowed.aims.contains(aim));
             return Faults { kinds: allowed.kinds.clone(), aims };
         }
-        let probability = if focus.is_some() { 0.1 } else { 1.0 };
-        Faults { kinds: Kind::FAULTS.into_iter().filter(|_| rng.random_bool(probability)).collect(), aims }
+
+        let kind_probability = if focus.is_some() { 0.1 } else { 1.0 };
+        let kinds = Kind::FAULTS.into_iter().filter(|_| rng.random_bool(kind_probability)).collect();
+        Faults { kinds, aims }
     }
 
     /// Returns whether the plan forces `feature` on or off in all runs, or `None` if the seed decides.
@@ -191,13 +203,14 @@ impl Plan {
         })
     }
 
-    /// Whether the plan's mutant, if any, can run with this targeted fault. A mutant's wrapper doesn't report its
-    /// replica's past, so it can't detect an old copy of a disk. With disk stalls, X2 would lengthen all timers, which
-    /// is a different bug.
+    /// Whether the plan's mutant, if any, can run with this targeted fault. A mutant from `paxos-mutants` doesn't
+    /// report what its replica has stored, so it can't detect an old copy of a disk. With disk stalls,
+    /// [`SweepMutant::X2`] would lengthen all timers, which is a different bug.
     fn allows_aim(&self, aim: Aim) -> bool {
         if self.mutant.as_deref() == Some("X2") {
             return aim != Aim::DiskStall;
         }
+
         let mutant = self.mutant.as_deref().and_then(|name| name.parse::<Mutant>().ok());
         mutant.is_none_or(|mutant| mutant.tuning() != Tuning::NONE && aim != Aim::OldCopy)
     }

@@ -1,4 +1,5 @@
-//! Executes the run that a [`Combination`] defines, and describes it as text or as command-line flags.
+//! Executes the simulated run that a [`Combination`] (a seed with its service, features and faults) defines, and
+//! describes it as text or as command-line flags.
 
 use std::fmt;
 
@@ -18,11 +19,10 @@ impl Combination {
     #[must_use]
     pub fn run(&self, extra_outputs: ExtraOutputs) -> Outcome {
         let mut outcome = with_system(self, |system| system.run(self.conditions(system), self.seed, extra_outputs));
-        outcome.tally.extend(
-            Feature::supported_by(&self.protocol)
-                .iter()
-                .map(|feature| (feature.counter_name(), self.has_feature(*feature).into())),
-        );
+
+        for feature in Feature::supported_by(&self.protocol) {
+            outcome.tally.push((feature.counter_name(), u64::from(self.has_feature(*feature))));
+        }
         outcome
     }
 
@@ -31,14 +31,18 @@ impl Combination {
     pub fn flags(&self) -> String {
         let Self { seed, protocol, mutant, nodes, spare, features, .. } = self;
         let mut flags = format!("--protocol {protocol} --seeds {seed}..{} --nodes {nodes}", seed + 1);
-        flags.extend((*spare > 0).then(|| format!(" --spare {spare}")));
-        flags.extend(mutant.iter().map(|mutant| format!(" --mutant {mutant}")));
-        flags += &format!(
-            " --with {} --faults {}",
-            comma_separated(features.iter().map(Feature::to_string)),
-            self.selected_faults()
-        );
-        flags.extend(self.max_fault_duration.map(|duration| format!(" --failing {}ms", duration.as_millis())));
+        if *spare > 0 {
+            flags += &format!(" --spare {spare}");
+        }
+        if let Some(mutant) = mutant {
+            flags += &format!(" --mutant {mutant}");
+        }
+
+        let feature_list = comma_separated(features.iter().map(Feature::to_string));
+        flags += &format!(" --with {} --faults {}", feature_list, self.selected_faults());
+        if let Some(duration) = self.max_fault_duration {
+            flags += &format!(" --failing {}ms", duration.as_millis());
+        }
         flags
     }
 
@@ -52,7 +56,8 @@ impl Combination {
         let mut conditions = system.pick_conditions(self.seed);
         conditions.only(&self.faults.kinds);
         if let Some(limit) = self.max_fault_duration {
-            conditions.lasting = conditions.lasting.min(u64::try_from(limit.as_nanos()).unwrap_or(u64::MAX));
+            let limit_nanos = u64::try_from(limit.as_nanos()).unwrap_or(u64::MAX);
+            conditions.lasting = conditions.lasting.min(limit_nanos);
         }
 
         // Leases require clock rates that differ by less than a quarter, so halve the drift. Also disable late timers,
@@ -76,11 +81,8 @@ impl fmt::Display for Combination {
         if self.has_feature(Feature::Quorums) {
             write!(f, " and `{}` quorums", self.quorums().rule())?;
         }
-        write!(
-            f,
-            "; features: {}; faults: {}",
-            comma_separated(self.features.iter().map(Feature::to_string)),
-            self.selected_faults()
-        )
+
+        let feature_list = comma_separated(self.features.iter().map(Feature::to_string));
+        write!(f, "; features: {}; faults: {}", feature_list, self.selected_faults())
     }
 }

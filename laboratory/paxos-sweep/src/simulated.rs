@@ -1,7 +1,7 @@
 //! A common interface to the simulated clusters of all services, and the results of their runs.
 //!
-//! Each service has its own process and client types. [`Simulation`] hides them, so that one sweep can run every
-//! service and the code around it is compiled only once.
+//! Each service has its own process and client types. [`Simulation`] hides them, so that one *sweep* (a simulation of
+//! many seeds) can run every service and the code around it is compiled only once.
 
 use paxos_judge::Call;
 use paxos_models::simulated::{
@@ -61,13 +61,19 @@ pub const OPERATION_COUNTERS: [&str; 7] = [
     UNDECIDED_COUNTER,
 ];
 
-/// A run that has been written out as a script.
+/// A run that has been written out as a *script*, a list of steps that can be replayed.
 pub(crate) struct RunScript {
     pub(crate) text: String,
-    /// The number of faults and the total number of steps. Scripts are compared in that order.
-    pub(crate) size: (usize, usize),
+    pub(crate) size: ScriptSize,
     /// Whether every step is necessary, or `None` if the script wasn't minimised.
     pub(crate) is_minimal: Option<bool>,
+}
+
+/// The size of a script. Sizes are compared by their faults first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct ScriptSize {
+    pub(crate) faults: usize,
+    pub(crate) steps: usize,
 }
 
 /// A simulated cluster whose process and client types are hidden.
@@ -90,7 +96,7 @@ pub(crate) trait Simulation {
     /// Writes a failing run as a script. Returns `None` if the run doesn't fail or a script can't express its requests.
     ///
     /// If the run violates an invariant and `should_continue` is given, the script is reduced to the steps that the
-    /// violation needs. `should_continue` receives the number of remaining steps, and returns false to stop shrinking.
+    /// violation needs. `should_continue` receives the length of the shortest run so far, and returns false to stop.
     fn script(
         &self,
         conditions: Conditions,
@@ -101,31 +107,33 @@ pub(crate) trait Simulation {
 }
 
 /// Adapts a typed [`System`] to [`Simulation`]. `IS_SCRIPTABLE` says whether a script can express its requests.
-pub(crate) struct SystemAdapter<S, const IS_SCRIPTABLE: bool>(S);
+pub(crate) struct SystemAdapter<S, const IS_SCRIPTABLE: bool> {
+    system: S,
+}
 
 pub(crate) const fn scriptable<S>(system: S) -> SystemAdapter<S, true> {
-    SystemAdapter(system)
+    SystemAdapter { system }
 }
 
 pub(crate) const fn unscriptable<S>(system: S) -> SystemAdapter<S, false> {
-    SystemAdapter(system)
+    SystemAdapter { system }
 }
 
 impl<S: System<Process: Scriptable, Load: LoadResults>, const IS_SCRIPTABLE: bool> Simulation
     for SystemAdapter<S, IS_SCRIPTABLE>
 {
     fn pick_conditions(&self, seed: u64) -> Conditions {
-        Conditions::swarm(seed, self.0.setting().quorums.members(), &self.0.limits())
+        Conditions::swarm(seed, self.system.setting().quorums.members(), &self.system.limits())
     }
 
     fn run(&self, conditions: Conditions, seed: u64, extra_outputs: ExtraOutputs) -> Outcome {
         let mut trace = extra_outputs.trace.map(|run_number| Trace::of_run(Vec::new(), run_number));
-        let mut watch = |happening: Happening<'_, S::Process>| {
+        let mut observer = |happening: Happening<'_, S::Process>| {
             if let Some(trace) = &mut trace {
                 trace.see(happening);
             }
         };
-        let run = simulate_under(&self.0, conditions, seed, &mut watch);
+        let run = simulate_under(&self.system, conditions, seed, &mut observer);
 
         Outcome {
             tally: run.load.tally(),
@@ -146,7 +154,7 @@ impl<S: System<Process: Scriptable, Load: LoadResults>, const IS_SCRIPTABLE: boo
         violation: &Violation,
         should_continue: &mut dyn FnMut() -> bool,
     ) -> Conditions {
-        shrink(&self.0, conditions, seed, violation, should_continue)
+        shrink(&self.system, conditions, seed, violation, should_continue)
     }
 
     fn script(
@@ -160,11 +168,11 @@ impl<S: System<Process: Scriptable, Load: LoadResults>, const IS_SCRIPTABLE: boo
             return None;
         }
 
-        let (run, mut steps) = simulate_steps(&self.0, conditions, seed, &mut ());
-        let initial_world = World::new(self.0.setting(), |id| self.0.make(id));
-        let mut is_minimal = None;
+        let (run, mut steps) = simulate_steps(&self.system, conditions, seed, &mut ());
+        let initial_world = World::new(self.system.setting(), |id| self.system.make(id));
         header.quorums = initial_world.setting().quorums;
 
+        let mut is_minimal = None;
         match run.violation? {
             Violation::Invariant(invariant) => {
                 header.expect = Some(invariant);
@@ -187,8 +195,8 @@ impl<S: System<Process: Scriptable, Load: LoadResults>, const IS_SCRIPTABLE: boo
                 .map_or(text, |replayed| replayed.text);
         }
 
-        let fault_count = steps.iter().filter(|step| is_fault(step)).count();
-        Some(RunScript { text, size: (fault_count, steps.len()), is_minimal })
+        let faults = steps.iter().filter(|step| is_fault(step)).count();
+        Some(RunScript { text, size: ScriptSize { faults, steps: steps.len() }, is_minimal })
     }
 }
 
@@ -265,7 +273,7 @@ impl LoadResults for KvLoad {
     }
 }
 
-/// The name of the counter for changes to the set of voters that were chosen and have settled.
+/// The name of the counter for completed changes to the set of voters.
 const VOTER_CHANGES_COUNTER: &str = "changes of the voters";
 
 /// The maximum number of steps to replay while minimising a script. Reaching this limit takes from one to a few

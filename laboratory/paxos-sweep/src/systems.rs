@@ -1,4 +1,6 @@
-//! Builds the simulated cluster for a [`Combination`], using the right processes for its service, features and mutant.
+//! Builds the simulated cluster for a [`Combination`] (the settings of one run), using the right processes for its
+//! service and features. A *mutant* is a version with a deliberate bug, and [`SweepMutant`] describes those named X1 to
+//! X9.
 
 use std::collections::BTreeMap;
 
@@ -22,14 +24,16 @@ use crate::{
     custom_machine::{self, WithUpgrades},
     host::HostSimulation,
     mutants::{OvertakenLeaseTimer, TimerBug, UnreportedPast},
-    simulated::{Simulation, scriptable, unscriptable},
+    simulated::{Simulation, SystemAdapter, scriptable, unscriptable},
 };
 
 /// Builds the cluster for `combination` and calls `task` with it.
 pub(crate) fn with_system<R>(combination: &Combination, task: impl FnOnce(&dyn Simulation) -> R) -> R {
+    // The builder takes an `FnMut`, so the task is kept in an `Option` from which it can be moved once.
     let mut task = Some(task);
     let mut result = None;
-    SystemBuilder { combination, task: &mut |system| result = task.take().map(|task| task(system)) }.build();
+    let mut run_once = |system: &dyn Simulation| result = task.take().map(|task| task(system));
+    SystemBuilder { combination, task: &mut run_once }.build();
     result.expect("the task was called")
 }
 
@@ -60,42 +64,38 @@ impl SystemBuilder<'_> {
         let Combination { protocol, mutant, nodes, .. } = self.combination;
         let options = process_options(self.combination);
         let nodes = *nodes;
+
         let sweep_mutant = mutant.as_deref().and_then(|name| name.parse::<SweepMutant>().ok());
         let protocol_mutant = mutant
             .as_deref()
             .filter(|_| sweep_mutant.is_none())
             .map(|name| name.parse::<Mutant>().expect("the mutant name is known"));
+
         let tuning = self.combination.tuning();
         let make_member = move |id, quorums| -> Member {
-            Member::new(multi_replica(id, quorums, &options).tuned(tuning), options.store, false)
+            let keeps_history = false;
+            Member::new(multi_replica(id, quorums, &options).tuned(tuning), options.store, keeps_history)
         };
 
         match (protocol.as_str(), sweep_mutant, protocol_mutant) {
             (_, Some(timer_mutant @ (SweepMutant::X1 | SweepMutant::X7)), _) => {
                 let make = |id, quorums, _| {
-                    Changed(
-                        multi_replica::<String>(id, quorums, &options).tuned(tuning).with_changes(),
-                        TimerBug::new(timer_mutant),
-                    )
+                    let replica = multi_replica::<String>(id, quorums, &options).tuned(tuning).with_changes();
+                    Changed(replica, TimerBug::new(timer_mutant))
                 };
-                (self.task)(&unscriptable(configure_cluster(self.combination, simulated::multi(nodes, make))));
+                self.submit_unscriptable(simulated::multi(nodes, make));
             }
             (_, Some(SweepMutant::X2), _) => {
                 let make = |id, quorums| Changed(make_member(id, quorums), OvertakenLeaseTimer);
-                (self.task)(&unscriptable(configure_cluster(
-                    self.combination,
-                    simulated::coordination_of(nodes, make),
-                )));
+                self.submit_unscriptable(simulated::coordination_of(nodes, make));
             }
             (_, Some(SweepMutant::X3), _) => {
                 let make = |id, quorums, _| {
                     Changed(Egalitarian::new(id, quorums).retaining(options.log.retain).tuned(tuning), UnreportedPast)
                 };
-                (self.task)(&unscriptable(configure_cluster(
-                    self.combination,
-                    simulated::kv(nodes, options.store, make),
-                )));
+                self.submit_unscriptable(simulated::kv(nodes, options.store, make));
             }
+            // X8 and X9 declare that all nodes' snapshots are identical, even in runs where they differ.
             (_, Some(SweepMutant::X8), _) => {
                 self.log(|id, quorums| multi_replica(id, quorums, &options).tuned(tuning).with_equal_snapshots(true));
             }
@@ -103,6 +103,7 @@ impl SystemBuilder<'_> {
                 let replica = paxos_raft::Replica::new(id, quorums, options.log).leased(options.leases);
                 replica.tuned(tuning).with_equal_snapshots(true)
             }),
+
             ("host" | "host-raft", ..) => {
                 (self.task)(&HostSimulation { combination: self.combination, options, mutant: sweep_mutant });
             }
@@ -115,7 +116,7 @@ impl SystemBuilder<'_> {
                 if has_upgrades {
                     cluster.adapt = CoordinationLoad::adapt_with_updates;
                 }
-                (self.task)(&unscriptable(configure_cluster(self.combination, cluster)));
+                self.submit_unscriptable(cluster);
             }
             ("own", ..) => {
                 let has_upgrades = self.combination.has_feature(Feature::Updates);
@@ -127,29 +128,32 @@ impl SystemBuilder<'_> {
                     let is_spare = id.0 > nodes;
                     custom_machine::UpgradableNode::new(replica, options.store, !has_upgrades || is_spare)
                 };
-                (self.task)(&unscriptable(WithUpgrades(configure_cluster(
-                    self.combination,
-                    simulated::custom_of(nodes, make),
-                ))));
+                let cluster = configure_cluster(self.combination, simulated::custom_of(nodes, make));
+                (self.task)(&unscriptable(WithUpgrades(cluster)));
             }
             ("small", ..) if self.combination.has_feature(Feature::Members) => {
                 let make = |id, quorums, _| {
                     let log = paxos_small::Replica::<String>::new(id, quorums);
                     Reads::new(Changing::new(log, options.log.window, Commands::text()))
                 };
-                (self.task)(&unscriptable(configure_cluster(self.combination, simulated::multi(nodes, make))));
+                self.submit_unscriptable(simulated::multi(nodes, make));
             }
             // Scripts can't express the requests that these mutants receive.
             ("kv", _, Some(_)) => {
                 let make = |id, quorums, options| WrongService::new(protocol_mutant, id, quorums, options);
-                (self.task)(&unscriptable(configure_cluster(
-                    self.combination,
-                    simulated::kv(nodes, options.store, make),
-                )));
+                self.submit_unscriptable(simulated::kv(nodes, options.store, make));
             }
             ("epaxos", _, None) => enter("kv-epaxos", &options, self).expect("the catalogue has this store"),
             _ => visit(protocol, protocol_mutant, &options, self),
         }
+    }
+
+    /// Configures `cluster`, whose requests a script can't express, and passes it to the task.
+    fn submit_unscriptable<F, L>(self, cluster: Cluster<F, L>)
+    where
+        SystemAdapter<Cluster<F, L>, false>: Simulation,
+    {
+        (self.task)(&unscriptable(configure_cluster(self.combination, cluster)));
     }
 }
 
@@ -161,7 +165,8 @@ impl Visitor<String> for SystemBuilder<'_> {
     }
 
     fn decision<P: Decision<String>>(self, make: impl Make<P>) {
-        (self.task)(&scriptable(configure_cluster(self.combination, simulated::basic(self.combination.nodes, make))));
+        let cluster = simulated::basic(self.combination.nodes, make);
+        (self.task)(&scriptable(configure_cluster(self.combination, cluster)));
     }
 
     fn log<P: Log<String>>(self, make: impl Make<P>) {
@@ -172,11 +177,13 @@ impl Visitor<String> for SystemBuilder<'_> {
     }
 
     fn registers<P: Registered>(self, make: impl Make<P>) {
-        (self.task)(&scriptable(configure_cluster(self.combination, simulated::cas(self.combination.nodes, make))));
+        let cluster = simulated::cas(self.combination.nodes, make);
+        (self.task)(&scriptable(configure_cluster(self.combination, cluster)));
     }
 
     fn graph<P: Graph>(self, make: impl Make<P>) {
-        (self.task)(&scriptable(configure_cluster(self.combination, simulated::epaxos(self.combination.nodes, make))));
+        let cluster = simulated::epaxos(self.combination.nodes, make);
+        (self.task)(&scriptable(configure_cluster(self.combination, cluster)));
     }
 
     fn store<P: StoreNode>(self, make: impl Make<P>) {
@@ -191,7 +198,7 @@ fn multi_replica<V: Value>(id: NodeId, quorums: Quorums, options: &Options) -> R
 
 /// Applies the features that belong to the cluster and its workload rather than to the processes' options.
 fn configure_cluster<F, L>(combination: &Combination, cluster: Cluster<F, L>) -> Cluster<F, L> {
-    let elections = if combination.has_feature(Feature::Uneven) {
+    let election_timeouts = if combination.has_feature(Feature::Uneven) {
         pick_election_timeouts(combination.seed, combination.nodes + combination.spare)
     } else {
         BTreeMap::new()
@@ -204,7 +211,7 @@ fn configure_cluster<F, L>(combination: &Combination, cluster: Cluster<F, L>) ->
 
     let mix = Mix {
         joined: combination.has_feature(Feature::Joined),
-        elections,
+        elections: election_timeouts,
         without_snapshots: !combination.has_feature(Feature::Snapshots),
         unlike: combination.has_feature(Feature::Unlike),
         aims: combination.faults.aims.clone(),

@@ -1,5 +1,6 @@
-//! Runs the ordinary sweep with the seeds of the long checks. The correct code must pass every seed, and each mutant
-//! must fail at least one. Unless `PAXOS_FULL` is set, the correct code runs only a tenth of the seeds.
+//! Runs *sweeps* (simulations of many seeds) with the seeds of the long checks. The correct code must pass every seed,
+//! and each *mutant* (a deliberate bug, with a code such as X1 or L12) must fail at least one. Unless `PAXOS_FULL` is
+//! set, the correct code runs only a tenth of the seeds. An *aim* is a targeted fault.
 
 use std::{collections::BTreeMap, ops::Range};
 
@@ -14,12 +15,13 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// Returns the seeds to run for one service, or for the mix of all services if `protocol` is `None`.
 fn seeds(protocol: Option<&str>) -> Range<u64> {
-    0..match protocol {
+    let seed_count = match protocol {
         Some("multi" | "raft") | None => 800,
         Some("etcd" | "host" | "host-raft") => 300,
         Some("own") => 100,
         Some(_) => 40,
-    }
+    };
+    0..seed_count
 }
 
 fn is_full_run() -> bool {
@@ -38,7 +40,8 @@ fn assert_sweep_passes(protocol: Option<&str>) -> BTreeMap<&'static str, u64> {
         let outcome = combination.run(ExtraOutputs::default());
         assert_eq!(outcome.violation, None, "cargo paxos sweep {}", combination.flags());
 
-        for (name, count) in Aim::ALL.iter().map(|aim| (aim.name(), outcome.counts.of_aim(*aim))).chain(outcome.tally) {
+        let aim_counts = Aim::ALL.iter().map(|aim| (aim.name(), outcome.counts.of_aim(*aim)));
+        for (name, count) in aim_counts.chain(outcome.tally) {
             *event_counts.entry(name).or_default() += count;
         }
     }
@@ -48,12 +51,10 @@ fn assert_sweep_passes(protocol: Option<&str>) -> BTreeMap<&'static str, u64> {
 #[test]
 fn a_sweep_of_all_services_passes_and_covers_every_feature() {
     let event_counts = assert_sweep_passes(None);
-    let names = Aim::ALL
-        .iter()
-        .map(|aim| aim.name())
-        .chain(Feature::ALL.map(Feature::counter_name))
-        .chain(["changes of the voters"]);
-    for name in names {
+
+    let aim_names = Aim::ALL.iter().map(|aim| aim.name());
+    let feature_names = Feature::ALL.map(Feature::counter_name);
+    for name in aim_names.chain(feature_names).chain(["changes of the voters"]) {
         assert!(event_counts[name] > 0, "no {name}");
     }
 }
@@ -62,6 +63,7 @@ fn a_sweep_of_all_services_passes_and_covers_every_feature() {
 fn the_mutated_services_pass_without_their_mutants() {
     let [_, etcd_counts, _] =
         [SweepMutant::X1, SweepMutant::X2, SweepMutant::X3].map(|mutant| assert_sweep_passes(Some(mutant.protocol())));
+
     assert!(etcd_counts["withdrawn writes"] > 0, "{etcd_counts:?}");
     assert!(etcd_counts["writes in halves"] > 0 && etcd_counts["commands refused as too new"] > 0, "{etcd_counts:?}");
 }
@@ -79,7 +81,7 @@ fn each_service_survives_a_power_cut_during_a_sync() {
             let outcome = run.run(ExtraOutputs::default());
             assert_eq!(outcome.violation, None, "cargo paxos sweep {}", run.flags());
             outcome.counts.of_aim(Aim::PowerCut) > 0
-                || outcome.tally.iter().any(|counter| counter.0 == Aim::PowerCut.name())
+                || outcome.tally.iter().any(|(name, _)| *name == Aim::PowerCut.name())
         };
 
         let required_runs = if is_full_run() { 3 } else { 1 };
@@ -100,6 +102,7 @@ fn rolling_upgrades_are_safe_during_faults() {
 fn the_host_passes_and_few_seeds_exceed_a_documented_limit() {
     for protocol in ["host", "host-raft"] {
         let event_counts = assert_sweep_passes(Some(protocol));
+
         for name in [
             "starts with wrong options",
             "disks replaced",
@@ -132,9 +135,9 @@ fn first_failure_in(protocol: &str, mutant: &str) -> (Combination, Violation) {
     let failure_of = |run: Combination| run.run(ExtraOutputs::default()).violation.map(|violation| (run, violation));
 
     // X1 needs a rare coincidence, and any change to a protocol's timing changes which seeds produce it.
-    let seeds = if mutant == "X1" { 0..5_000 } else { seeds(Some(protocol)) };
+    let seed_range = if mutant == "X1" { 0..5_000 } else { seeds(Some(protocol)) };
     let (run, violation) =
-        seeds.map(|seed| plan.combination_for(seed)).find_map(failure_of).expect("the mutant survives");
+        seed_range.map(|seed| plan.combination_for(seed)).find_map(failure_of).expect("the mutant survives");
 
     println!("{mutant}, seed {}: {violation}\n{run}", run.seed);
     (run, violation)
@@ -144,6 +147,7 @@ fn first_failure_in(protocol: &str, mutant: &str) -> (Combination, Violation) {
 fn detects_a_follower_that_waits_only_for_its_last_leaders_lease() {
     let (run, violation) = first_failure(SweepMutant::X1);
     assert_eq!(violation, Violation::Invariant(Invariant::FreshReads));
+
     let needed_features = run.shrunk(&violation, &mut || true).features;
     assert!(
         needed_features.contains(&Feature::Leases) && needed_features.contains(&Feature::Members),
@@ -166,10 +170,15 @@ fn detects_a_node_that_runs_on_an_old_copy_of_its_disk() {
 
 #[test]
 fn detects_bugs_in_the_tuning_options_of_real_nodes() {
-    for mutant in ["L12", "L13"] {
-        assert_eq!(first_failure_in("multi", mutant).1, Violation::Invariant(Invariant::FreshReads));
+    let expected_violations = [
+        ("multi", "L12", Invariant::FreshReads),
+        ("multi", "L13", Invariant::FreshReads),
+        ("raft", "R9", Invariant::DurableBeforeVote),
+    ];
+    for (protocol, mutant, invariant) in expected_violations {
+        let (_, violation) = first_failure_in(protocol, mutant);
+        assert_eq!(violation, Violation::Invariant(invariant));
     }
-    assert_eq!(first_failure_in("raft", "R9").1, Violation::Invariant(Invariant::DurableBeforeVote));
 }
 
 #[test]
@@ -177,13 +186,15 @@ fn detects_a_mixture_of_two_snapshots() {
     for mutant in [SweepMutant::X8, SweepMutant::X9] {
         let (run, violation) = first_failure(mutant);
         assert!(violation.to_string().contains("parts of two different snapshots"), "{violation}");
+
         assert_eq!(Combination { mutant: None, ..run }.run(ExtraOutputs::default()).violation, None);
     }
 }
 
 #[test]
 fn detects_a_long_outage() {
-    assert!(first_failure(SweepMutant::X7).1.to_string().contains("an outage"));
+    let (_, violation) = first_failure(SweepMutant::X7);
+    assert!(violation.to_string().contains("an outage"));
 }
 
 /// With no other faults, no timer may run longer than its configured duration, and the limit on outages is at its
@@ -228,13 +239,10 @@ fn every_pair_of_features_and_faults_occurs_together() {
     for (protocol, _) in SERVICES {
         let plan = Plan { protocol: Some(protocol.to_owned()), ..Plan::default() };
         let enabled_names = |run: Combination| -> Vec<_> {
+            let feature_names = run.features.iter().map(|feature| feature.name());
+            let aim_names = run.faults.aims.iter().map(|aim| aim.word());
             let disk_loss = run.faults.kinds.contains(&Kind::Replaced).then_some("replaced");
-            run.features
-                .iter()
-                .map(|feature| feature.name())
-                .chain(run.faults.aims.iter().map(|aim| aim.word()))
-                .chain(disk_loss)
-                .collect()
+            feature_names.chain(aim_names).chain(disk_loss).collect()
         };
         let runs: Vec<_> = (0..1_000).map(|seed| enabled_names(plan.combination_for(seed))).collect();
 
@@ -243,20 +251,17 @@ fn every_pair_of_features_and_faults_occurs_together() {
             "power-cut" => true,
             _ => !protocol.starts_with("host"),
         };
-        let supported_names = Feature::supported_by(protocol)
-            .iter()
-            .map(|feature| feature.name())
-            .chain(Aim::ALL.iter().map(|aim| aim.word()).filter(supports_aim))
-            .chain(["replaced"]);
+        let feature_names = Feature::supported_by(protocol).iter().map(|feature| feature.name());
+        let aim_names = Aim::ALL.iter().map(|aim| aim.word()).filter(supports_aim);
+        let supported_names: Vec<_> = feature_names.chain(aim_names).chain(["replaced"]).collect();
 
-        for pair in supported_names.clone().flat_map(|first| supported_names.clone().map(move |second| [first, second]))
-        {
-            let occurs_together = runs.iter().any(|run| pair.iter().all(|name| run.contains(name)));
-            assert_eq!(
-                occurs_together,
-                pair != ["members", "quorums"] && pair != ["quorums", "members"],
-                "{protocol}: {pair:?}"
-            );
+        for &first in &supported_names {
+            for &second in &supported_names {
+                let pair = [first, second];
+                let occurs_together = runs.iter().any(|run| run.contains(&first) && run.contains(&second));
+                let is_compatible = pair != ["members", "quorums"] && pair != ["quorums", "members"];
+                assert_eq!(occurs_together, is_compatible, "{protocol}: {pair:?}");
+            }
         }
     }
 }
@@ -271,6 +276,7 @@ fn specifying_every_setting_reproduces_the_combination() {
 
     for (plan, seed) in plans.iter().flat_map(|plan| (0..500).map(move |seed| (plan, seed))) {
         let combination = plan.combination_for(seed);
+
         let Combination { protocol, mutant, nodes, spare, features, faults, .. } = combination.clone();
         let protocol = Some(protocol);
         let nodes = Some(nodes);
@@ -287,10 +293,8 @@ fn the_joined_feature_reduces_the_messages_per_proposal() {
     let messages_per_proposal = |features| {
         let protocol = Some("multi".to_owned());
         let faults = Some(Faults::default());
-        let counts = Plan { protocol, features: Some(features), faults, ..Plan::default() }
-            .combination_for(1)
-            .run(ExtraOutputs::default())
-            .counts;
+        let plan = Plan { protocol, features: Some(features), faults, ..Plan::default() };
+        let counts = plan.combination_for(1).run(ExtraOutputs::default()).counts;
         counts.delivered as f64 / counts.of(Kind::Proposed) as f64
     };
 

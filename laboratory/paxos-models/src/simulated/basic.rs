@@ -44,34 +44,35 @@ pub fn fast<P, F: Fn(NodeId, Quorums) -> P>(nodes: u8, make: F) -> Basic<F> {
 pub struct BasicLoad {
     rng: ChaCha8Rng,
     members: NodeSet,
-    /// The number of calls to `ask` so far, which makes each value proposed during the faults unique.
-    ask_count: u32,
+    /// How often the simulator has polled this workload, which makes each value proposed during the faults unique.
+    poll_count: u32,
     faults_ended: bool,
     /// The nodes that have reported the chosen value since the faults ended.
-    learned: NodeSet,
+    learned_nodes: NodeSet,
 }
 
 impl BasicLoad {
     const fn new(rng: ChaCha8Rng, members: NodeSet) -> Self {
-        Self { rng, members, ask_count: 0, faults_ended: false, learned: NodeSet::EMPTY }
+        Self { rng, members, poll_count: 0, faults_ended: false, learned_nodes: NodeSet::EMPTY }
     }
 }
 
 impl<P: Observed<Request = Request<String>> + Clone + Hash> Load<P> for BasicLoad {
+    /// Makes one random request or, once the faults have ended, a proposal at each node that hasn't learned the value.
     fn ask(&mut self, now: Duration, _: &World<P>, requests: &mut Vec<(NodeId, P::Request)>) -> Option<Duration> {
-        self.ask_count += 1;
+        self.poll_count += 1;
         if self.faults_ended {
-            // A node loses its request when it crashes, so keep asking every node that hasn't reported the chosen
-            // value.
-            let remaining_nodes = self.members.iter().filter(|id| !self.learned.contains(*id));
+            // A node loses its request when it crashes, so the proposals are repeated.
+            let remaining_nodes = self.members.iter().filter(|id| !self.learned_nodes.contains(*id));
             requests.extend(remaining_nodes.map(|id| (id, Request::Propose(format!("late{id}")))));
             return Some(now + Duration::from_secs(1));
         }
 
         let node = random_node(self.members, &mut self.rng);
-        let request =
-            if self.rng.random_bool(0.8) { Request::Propose(format!("v{}", self.ask_count)) } else { Request::Learn };
+        let is_proposal = self.rng.random_bool(0.8);
+        let request = if is_proposal { Request::Propose(format!("v{}", self.poll_count)) } else { Request::Learn };
         requests.push((node, request));
+
         Some(now + Duration::from_millis(self.rng.random_range(1..=400)))
     }
 
@@ -79,7 +80,7 @@ impl<P: Observed<Request = Request<String>> + Clone + Hash> Load<P> for BasicLoa
         if self.faults_ended
             && let Happening::Fact(id, Fact::Learned { .. }) = happening
         {
-            self.learned.insert(*id);
+            self.learned_nodes.insert(*id);
         }
     }
 
@@ -88,6 +89,6 @@ impl<P: Observed<Request = Request<String>> + Clone + Hash> Load<P> for BasicLoa
     }
 
     fn has_recovered(&self, nodes: NodeSet, _: &World<P>) -> bool {
-        nodes.is_subset(self.learned)
+        nodes.is_subset(self.learned_nodes)
     }
 }

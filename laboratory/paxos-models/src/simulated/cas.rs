@@ -42,8 +42,7 @@ type Response = Output<char, Edit, String, RegisterOf<Edit, Vec<Edit>>>;
 pub struct CasLoad {
     rng: ChaCha8Rng,
     members: NodeSet,
-    /// The maximum interval between calls to `ask` while faults are being injected. Each call makes at most one
-    /// request.
+    /// The maximum interval between polls of this workload during the faults. Each poll makes at most one request.
     max_interval_ms: u64,
     /// The calls that are waiting for a response, by node and register, oldest first. Each call has its own client.
     pending: BTreeMap<(NodeId, char), VecDeque<Call>>,
@@ -81,9 +80,10 @@ impl CasLoad {
     /// Returns 1 if the linearizability checker gave up on the history, otherwise 0.
     #[must_use]
     pub const fn undecided(&self) -> u64 {
-        self.history.undecided
+        self.history.undecided_count
     }
 
+    /// Picks a request. The width of each range in the `match` is that request's relative weight.
     fn random_request(&mut self) -> Request<char, Edit> {
         let key = KEYS[self.rng.random_range(0..KEYS.len())];
         // Basing the value on the latest timestamp gives different writes different values.
@@ -105,9 +105,9 @@ impl CasLoad {
 
     /// Counts the writes to a register that are still pending or whose outcome will never be known.
     fn unresolved_writes(&self, key: char) -> usize {
-        let calls = self.history.calls.iter().chain(self.pending.values().flatten());
-        let unresolved = calls.filter(|call| call.end == End::Unknown && call.key.starts_with(key));
-        unresolved.filter(|call| !matches!(call.action, Action::Get { .. })).count()
+        let all_calls = self.history.calls.iter().chain(self.pending.values().flatten());
+        let is_write = |call: &Call| !matches!(call.action, Action::Get { .. });
+        all_calls.filter(|call| call.end == End::Unknown && call.key.starts_with(key) && is_write(call)).count()
     }
 
     /// Counts the clients that are waiting for a response from node `id`.
@@ -116,7 +116,7 @@ impl CasLoad {
     }
 
     /// Matches a response from node `id` with that node's oldest pending call for the register, and moves the call to
-    /// the history. `old_value` has the same meaning as in `to_action`.
+    /// the history. `old_value` is `None` if the outcome is unknown, and `Some(None)` if the register was empty.
     fn on_response(&mut self, now: Duration, id: NodeId, key: char, change: &Edit, old_value: Option<Option<&String>>) {
         let oldest = self.pending.get_mut(&(id, key)).and_then(VecDeque::pop_front);
         let Some(mut call) = oldest.filter(|call| call.action == to_action(change, None)) else {
@@ -157,9 +157,13 @@ where
 {
     fn ask(&mut self, now: Duration, _: &World<P>, requests: &mut Vec<(NodeId, P::Request)>) -> Option<Duration> {
         if let Some(final_reads) = &self.final_reads {
-            let idle_nodes = final_reads.iter().filter(|(id, _)| self.pending_count(**id) == 0);
-            let reads = idle_nodes.filter_map(|(id, keys)| Some((*id, Request::Change(*keys.front()?, Edit::Get))));
-            requests.extend(reads);
+            for (id, unread_keys) in final_reads {
+                if self.pending_count(*id) == 0
+                    && let Some(key) = unread_keys.front()
+                {
+                    requests.push((*id, Request::Change(*key, Edit::Get)));
+                }
+            }
             return Some(now + Duration::from_millis(10));
         }
 
@@ -170,14 +174,20 @@ where
         Some(now + Duration::from_millis(self.rng.random_range(1..=self.max_interval_ms)))
     }
 
+    /// Records each request and its response in the client history.
     fn see(&mut self, now: Duration, happening: &Happening<'_, P>) {
         match happening {
             Happening::Asked(id, Request::Change(key, change)) => {
                 self.client_count += 1;
                 let client = self.client_count;
-                let invoke = self.history.next_timestamp(now);
-                let call =
-                    Call { client, key: key.to_string(), action: to_action(change, None), invoke, end: End::Unknown };
+                let invoked_at = self.history.next_timestamp(now);
+                let call = Call {
+                    client,
+                    key: key.to_string(),
+                    action: to_action(change, None),
+                    invoke: invoked_at,
+                    end: End::Unknown,
+                };
                 self.pending.entry((*id, *key)).or_default().push_back(call);
             }
             Happening::Crashed(id, _) => {
@@ -185,13 +195,14 @@ where
                 let lost_calls = KEYS.iter().filter_map(|key| self.pending.remove(&(*id, *key)));
                 self.history.calls.extend(lost_calls.flatten());
             }
-            Happening::Told(id, Output::Changed { key, change, before, .. }) => {
-                self.on_response(now, *id, *key, change, Some(before.as_ref()));
-                if let Some(keys) = self.final_reads.as_mut().and_then(|final_reads| final_reads.get_mut(id))
-                    && keys.front() == Some(key)
+            Happening::Told(id, Output::Changed { key, change, before: old_value, .. }) => {
+                self.on_response(now, *id, *key, change, Some(old_value.as_ref()));
+
+                if let Some(unread_keys) = self.final_reads.as_mut().and_then(|final_reads| final_reads.get_mut(id))
+                    && unread_keys.front() == Some(key)
                     && *change == Edit::Get
                 {
-                    keys.pop_front();
+                    unread_keys.pop_front();
                 }
             }
             Happening::Told(id, Output::Unknown { key, change }) => self.on_response(now, *id, *key, change, None),

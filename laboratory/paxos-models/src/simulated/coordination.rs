@@ -1,8 +1,9 @@
 //! A simulated cluster that runs the etcd-style coordination service. Clients at random nodes write, read, compact the
 //! history, hold leases and watch keys. Some of them withdraw a request before it receives a response.
 //!
-//! `observations.rs` checks what the clients observed. After the faults end, every request must receive a response, a
-//! new write must reach all nodes and all watches, and all client leases must expire, because nobody renews them.
+//! `observations.rs` checks what the clients observed. After the faults end, every request except a watch's poll must
+//! receive a response, a new write must reach all nodes and all watches, and all client leases must expire, because
+//! nobody renews them.
 
 mod observations;
 mod watcher;
@@ -47,7 +48,8 @@ impl<S: Hosted> Coordinator for Member<S> {
 
 impl<P: Coordinator, C: Change<P> + Clone + Hash> Coordinator for Changed<P, C> {
     fn member(&self) -> &Member<impl Hosted> {
-        self.0.member()
+        let Self(process, _) = self;
+        process.member()
     }
 }
 
@@ -61,7 +63,10 @@ pub fn coordination<S: Hosted, P>(
     nodes: u8,
     wrap: impl Fn(Member<S>) -> P,
 ) -> Cluster<impl Fn(NodeId, Quorums) -> P, CoordinationLoad> {
-    coordination_of(nodes, move |id, quorums| wrap(Member::new(Replica::new(id, quorums, OPTIONS), STORE, false)))
+    let keeps_history = false;
+    coordination_of(nodes, move |id, quorums| {
+        wrap(Member::new(Replica::new(id, quorums, OPTIONS), STORE, keeps_history))
+    })
 }
 
 /// Like [`coordination`], but uses `make` to create each node, so that you can enable other options such as leases.
@@ -134,12 +139,17 @@ impl CoordinationLoad {
         }
     }
 
-    /// Enables the features in `mix` for this run. Its `aims` are targeted faults, which strike at rare moments.
+    /// Enables the features in `mix` for this run.
     fn adapt(&mut self, mix: &Mix) {
         self.mix = mix.clone();
-        if !mix.aims.is_empty() {
+        if self.has_targeted_faults() {
             self.operator.aim(&mut self.rng);
         }
+    }
+
+    /// Whether the run has faults that wait for a rare moment to strike.
+    fn has_targeted_faults(&self) -> bool {
+        !self.mix.aims.is_empty()
     }
 
     /// A value for [`Cluster::adapt`] that also simulates a rolling upgrade. Use it with members that
@@ -156,7 +166,7 @@ impl CoordinationLoad {
         self.observations.tally.iter().map(|(name, count)| (*name, *count)).collect()
     }
 
-    /// Returns the number of changes to the set of voters that were chosen and settled.
+    /// Returns the number of changes to the set of voters that were completed.
     #[must_use]
     pub const fn changes(&self) -> u64 {
         self.operator.settled
@@ -164,18 +174,18 @@ impl CoordinationLoad {
 
     /// Picks a random client call. The width of each range in the `match` is that call's relative weight.
     fn random_call(&mut self) -> Call {
-        let revision = self.observations.random_recent_revision(&mut self.rng);
-        let lease = self.held_leases.iter().copied().choose(&mut self.rng);
+        let recent_revision = self.observations.random_recent_revision(&mut self.rng);
+        let held_lease = self.held_leases.iter().copied().choose(&mut self.rng);
 
         // These are indexes into `KEYS`, whose first three keys can be deleted and whose last two can have leases.
         let key = self.rng.random_range(0..3);
         let leasable_key = self.rng.random_range(3..5);
-        let other_leasable_key = 7 - leasable_key;
+        let other_leasable_key = if leasable_key == 3 { 4 } else { 3 };
         let range_end = KEYS[self.rng.random_range(key + 1..=3)].into();
         let delete = DeleteRangeRequest { key: KEYS[key].into(), range_end, prev_kv: true };
 
-        match (self.rng.random_range(0..40), lease) {
-            (0..3, _) if self.held_leases.len() < 3 => {
+        match (self.rng.random_range(0..40), held_lease) {
+            (0..3, _) if self.held_leases.len() < MAX_HELD_LEASES => {
                 let lease_id = self.last_id.cast_signed() + 1;
                 self.held_leases.push(lease_id);
                 Call::Grant(LeaseGrantRequest { ttl: observations::LEASE_TTL_SECS.into(), id: lease_id })
@@ -187,24 +197,27 @@ impl CoordinationLoad {
             }
             (15, Some(id)) if self.rng.random_bool(0.3) => Call::Revoke(Id { id }),
             (16..19, Some(id)) => Call::Put(self.put_request(leasable_key, id)),
-            (19, _) => Call::Compact(CompactionRequest { revision, physical: false }),
+            (19, _) => Call::Compact(CompactionRequest { revision: recent_revision, physical: false }),
             (20..23, _) => Call::Delete(delete),
             (23..26, _) => Call::Txn(TxnRequest {
                 compare: vec![Compare { key: KEYS[key].into(), result: compare::GREATER, ..Compare::default() }],
                 success: vec![
-                    Operation::Put(self.put_request(leasable_key, 0)).into(),
+                    Operation::Put(self.put_request(leasable_key, NO_LEASE)).into(),
                     Operation::Delete(delete).into(),
                 ],
-                failure: [key, other_leasable_key].map(|key| Operation::Put(self.put_request(key, 0)).into()).into(),
+                failure: [key, other_leasable_key]
+                    .map(|key| Operation::Put(self.put_request(key, NO_LEASE)).into())
+                    .into(),
             }),
+            // One read in eight is at a past revision, and another is served locally and may be stale.
             (roll @ 26..34, _) => Call::Range(RangeRequest {
                 key: delete.key,
                 range_end: END_OF_KEYS.into(),
-                revision: if roll == 26 { revision } else { 0 },
+                revision: if roll == 26 { recent_revision } else { 0 },
                 serializable: roll == 27,
                 ..RangeRequest::default()
             }),
-            _ => Call::Put(self.put_request(key, 0)),
+            _ => Call::Put(self.put_request(key, NO_LEASE)),
         }
     }
 
@@ -213,7 +226,7 @@ impl CoordinationLoad {
     fn maybe_withdraw_write(&mut self) -> Option<(NodeId, paxos_kv::Request)> {
         let is_write = |call: &Call| matches!(call, Call::Put(_) | Call::Delete(_) | Call::Txn(_));
         let (id, oldest) = self.pending.iter().find(|(_, entry)| is_write(&entry.call))?;
-        if !self.last_id.is_multiple_of(16) {
+        if !self.last_id.is_multiple_of(WITHDRAWAL_INTERVAL_REQUESTS) {
             return None;
         }
 
@@ -221,7 +234,7 @@ impl CoordinationLoad {
         Some((oldest.node, paxos_kv::Request::client(0, withdrawal(*id))))
     }
 
-    /// Builds a put whose value is unique to the next request. A `lease` of 0 means no lease.
+    /// Builds a put whose value is unique to the next request.
     fn put_request(&self, key_index: usize, lease: i64) -> PutRequest {
         PutRequest {
             key: KEYS[key_index].into(),
@@ -238,6 +251,62 @@ impl CoordinationLoad {
         self.pending.insert(self.last_id, PendingCall { node, sent_at: now, call: call.clone() });
         (node, paxos_kv::Request::client(self.last_id, Request::new(self.last_id, call).ask()))
     }
+
+    /// Appends the requests for one poll during the faults. The client calls go to `node`.
+    fn add_random_requests<P: Coordinator>(
+        &mut self,
+        now: Duration,
+        world: &World<P>,
+        node: NodeId,
+        running_nodes: NodeSet,
+        requests: &mut Vec<(NodeId, paxos_kv::Request)>,
+    ) {
+        let call = self.random_call();
+        requests.push(self.start_call(now, node, call));
+        requests.extend(self.maybe_withdraw_write());
+
+        // Mark one more member as upgraded.
+        if self.simulates_upgrade
+            && let Some(old_member) = world.process(node).member().outdated().iter().next()
+            && self.rng.random_bool(0.3)
+        {
+            requests.push(self.start_call(now, node, Call::introduction(old_member, old_member.to_string())));
+        }
+
+        // If the nodes follow different leaders, one of those has been deposed. Only a read in this window can be
+        // stale.
+        let leader_of = |id| world.process(id).member().service().replica().leader();
+        let leaders: NodeSet = running_nodes.iter().filter_map(leader_of).collect();
+        if self.has_targeted_faults() && leaders.len() > 1 {
+            let all_keys =
+                RangeRequest { key: KEYS[0].into(), range_end: END_OF_KEYS.into(), ..RangeRequest::default() };
+            requests.push(self.start_call(now, node, Call::Range(all_keys)));
+        }
+
+        if let Some(new_members) = self.operator.next(self.nodes, &mut self.rng) {
+            let change = paxos_kv::Request::client(0, Ask::Change(Box::new(new_members)));
+            requests.extend(running_nodes.iter().map(|id| (id, change.clone())));
+        }
+
+        // Each of these requests is picked with a probability of 1 in 150.
+        let successor = random_node(self.nodes, &mut self.rng);
+        let mut rare_requests = vec![paxos_kv::Request::Campaign, paxos_kv::Request::Transfer(successor)];
+        if !self.mix.without_snapshots {
+            rare_requests.push(paxos_kv::Request::Snapshot);
+        }
+        if let Some(request) = rare_requests.into_iter().nth(self.rng.random_range(0..150)) {
+            requests.push((node, request));
+        }
+    }
+
+    /// Counts the transactions that succeed during a rolling upgrade, and the calls that are rejected as too new.
+    fn tally_upgrade_response(&mut self, call: &Call, reply: &paxos_kv::Reply) {
+        match (call, decode::<Done>(reply)) {
+            (Call::Txn(_), Ok(_)) => self.observations.add_to_tally("writes in halves", 1),
+            (_, Err(Error::TooLarge)) => self.observations.add_to_tally("commands refused as too new", 1),
+            _ => {}
+        }
+    }
 }
 
 impl<P: Coordinator> Load<P> for CoordinationLoad {
@@ -249,8 +318,8 @@ impl<P: Coordinator> Load<P> for CoordinationLoad {
         }
 
         let members = self.operator.members(running_nodes).unwrap_or(running_nodes);
-        let next_ask = Some(now + Duration::from_millis(self.rng.random_range(1..=40)));
-        let Some(node) = members.iter().choose(&mut self.rng) else { return next_ask };
+        let next_poll_at = Some(now + Duration::from_millis(self.rng.random_range(1..=40)));
+        let Some(node) = members.iter().choose(&mut self.rng) else { return next_poll_at };
 
         for index in 0..self.watchers.len() {
             let faults_ended = self.faults_ended_at.is_some();
@@ -262,46 +331,15 @@ impl<P: Coordinator> Load<P> for CoordinationLoad {
             }
         }
 
-        if self.faults_ended_at.is_some_and(|ended_at| self.observations.last_write_sent_at <= ended_at) {
+        match self.faults_ended_at {
+            None => self.add_random_requests(now, world, node, running_nodes, requests),
             // Keep writing until a write that was sent after the faults has succeeded.
-            requests.push(self.start_call(now, node, Call::Put(self.put_request(0, 0))));
-        } else if self.faults_ended_at.is_none() {
-            let call = self.random_call();
-            requests.push(self.start_call(now, node, call));
-            requests.extend(self.maybe_withdraw_write());
-
-            if self.simulates_upgrade
-                && let Some(outdated) = world.process(node).member().outdated().iter().next()
-                && self.rng.random_bool(0.3)
-            {
-                requests.push(self.start_call(now, node, Call::introduction(outdated, outdated.to_string())));
+            Some(ended_at) if self.observations.last_write_sent_at <= ended_at => {
+                requests.push(self.start_call(now, node, Call::Put(self.put_request(0, NO_LEASE))));
             }
-
-            // If the nodes follow different leaders, one of those has been deposed. Only a read in this window can be
-            // stale.
-            let leaders: NodeSet =
-                running_nodes.iter().filter_map(|id| world.process(id).member().service().replica().leader()).collect();
-            if !self.mix.aims.is_empty() && leaders.len() > 1 {
-                let all_keys =
-                    RangeRequest { key: KEYS[0].into(), range_end: END_OF_KEYS.into(), ..RangeRequest::default() };
-                requests.push(self.start_call(now, node, Call::Range(all_keys)));
-            }
-
-            if let Some(new_members) = self.operator.next(self.nodes, &mut self.rng) {
-                let change = paxos_kv::Request::client(0, Ask::Change(Box::new(new_members)));
-                requests.extend(running_nodes.iter().map(|node| (node, change.clone())));
-            }
-
-            let successor = random_node(self.nodes, &mut self.rng);
-            let rare_requests =
-                [paxos_kv::Request::Campaign, paxos_kv::Request::Transfer(successor), paxos_kv::Request::Snapshot];
-            let enabled_count = if self.mix.without_snapshots { 2 } else { 3 };
-            // Each enabled request is picked with a probability of 1 in 150.
-            if let Some(request) = rare_requests.into_iter().take(enabled_count).nth(self.rng.random_range(0..150)) {
-                requests.push((node, request));
-            }
+            Some(_) => {}
         }
-        next_ask
+        next_poll_at
     }
 
     fn hand_over(&self, successor: NodeId) -> Option<P::Request> {
@@ -318,13 +356,7 @@ impl<P: Coordinator> Load<P> for CoordinationLoad {
                 }
                 Some(PendingCall { sent_at, call, .. }) => {
                     if self.simulates_upgrade {
-                        match (&call, decode::<Done>(reply)) {
-                            (Call::Txn(_), Ok(_)) => self.observations.add_to_tally("writes in halves", 1),
-                            (_, Err(Error::TooLarge)) => {
-                                self.observations.add_to_tally("commands refused as too new", 1);
-                            }
-                            _ => {}
-                        }
+                        self.tally_upgrade_response(&call, reply);
                     }
                     self.observations.on_call_finished(sent_at, &call, Some((now, reply)));
                 }
@@ -352,7 +384,9 @@ impl<P: Coordinator> Load<P> for CoordinationLoad {
     }
 
     fn has_recovered(&self, nodes: NodeSet, world: &World<P>) -> bool {
-        let Some((ended_at, members)) = self.faults_ended_at.zip(self.operator.members(nodes)) else { return false };
+        let Some(ended_at) = self.faults_ended_at else { return false };
+        let Some(members) = self.operator.members(nodes) else { return false };
+
         let revision = self.observations.revision();
         let mut stores = members.iter().map(|id| world.process(id).member().store());
 
@@ -371,3 +405,7 @@ impl<P: Coordinator> Load<P> for CoordinationLoad {
 const KEYS: [&str; 5] = ["a", "b", "c", "d", "e"];
 /// A range end that sorts after all the keys.
 const END_OF_KEYS: &str = "z";
+
+const NO_LEASE: i64 = 0;
+const MAX_HELD_LEASES: usize = 3;
+const WITHDRAWAL_INTERVAL_REQUESTS: u64 = 16;

@@ -22,7 +22,7 @@ pub trait Example: StateMachine {
     }
 }
 
-/// A node that replicates the state machine `M` with Multi-Paxos, and has the [`NodePart`] `P`.
+/// A node that replicates the state machine `M` with Multi-Paxos. `P` is its local, unreplicated [`NodePart`].
 type Node<M, P> = Service<Replica<Batch>, Custom<M, P>>;
 
 /// Creates a Multi-Paxos cluster of `nodes` nodes that replicates the state machine `M`.

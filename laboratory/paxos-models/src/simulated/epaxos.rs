@@ -37,17 +37,20 @@ pub fn epaxos_bounds(nodes: u8, commands: u32) -> Bounds<Request<Note>> {
 
     // Each round proposes one command, recovers the previous one and compacts one node.
     let round_of_requests = |number: u32| {
-        let note = match number % 7 {
-            4 => Note::Get('x'),
+        let command = match number % 7 {
+            3 => Note::Append(KEYS[1], format!("{number}.")),
+            4 => Note::Get(KEYS[0]),
             6 => Note::GetAll,
-            remainder => Note::Append(KEYS[usize::from(remainder == 3)], format!("{number}.")),
+            _ => Note::Append(KEYS[0], format!("{number}.")),
         };
+
+        // Each node numbers its own commands from 1.
         let previous = number.saturating_sub(1);
-        let recover =
-            Request::Recover(CommandId { owner: node_at(previous), number: u64::from(previous / node_count + 1) });
+        let previous_id = CommandId { owner: node_at(previous), number: u64::from(previous / node_count + 1) };
+
         [
-            (node_at(number), Request::Propose(note)),
-            (node_at(2 * number + 1), recover),
+            (node_at(number), Request::Propose(command)),
+            (node_at(2 * number + 1), Request::Recover(previous_id)),
             (node_at(number + 1), Request::Compact),
         ]
     };
@@ -75,7 +78,8 @@ pub struct EpaxosLoad {
     /// The calls that are waiting for a response, by node and key, in the order in which the node will respond. Each
     /// call has its own client.
     pending: BTreeMap<(NodeId, char), VecDeque<Call>>,
-    /// For each owner, the highest number among its committed commands. Recoveries target the next number.
+    /// For each node, the highest number among the committed commands that it proposed. Recoveries target the next
+    /// number.
     committed: Deps,
     history: History,
     /// The keys that each node still has to read to show that it has recovered. `None` until the faults have ended.
@@ -119,7 +123,7 @@ impl EpaxosLoad {
     /// Returns 1 if the linearizability checker gave up on the history, otherwise 0.
     #[must_use]
     pub const fn undecided(&self) -> u64 {
-        self.history.undecided
+        self.history.undecided_count
     }
 
     fn pending_count(&self, node_and_key: (NodeId, char)) -> usize {
@@ -128,19 +132,19 @@ impl EpaxosLoad {
 
     /// Matches a response from node `id` with that node's oldest pending call for the key, and moves the call to the
     /// history. `response` is `None` if the node doesn't know the outcome.
-    fn on_response(&mut self, now: Duration, id: NodeId, note: &Note, response: Option<&str>) {
-        let Some(key) = note.access().key().copied() else { return };
+    fn on_response(&mut self, now: Duration, id: NodeId, command: &Note, response: Option<&str>) {
+        let Some(key) = command.access().key().copied() else { return };
         let oldest = self.pending.get_mut(&(id, key)).and_then(VecDeque::pop_front);
-        let Some(mut call) = oldest.filter(|call| call.action == to_action(note, None)) else {
-            let problem = format!("{id} responded to `{note}`, but no client was waiting for that response");
+        let Some(mut call) = oldest.filter(|call| call.action == to_action(command, None)) else {
+            let problem = format!("{id} responded to `{command}`, but no client was waiting for that response");
             return self.history.report_problem(problem);
         };
 
         if response.is_some() {
-            call.action = to_action(note, response);
+            call.action = to_action(command, response);
             call.end = End::Returned(self.history.next_timestamp(now));
             if let Some(final_reads) = &mut self.final_reads
-                && *note == Note::Get(key)
+                && *command == Note::Get(key)
             {
                 final_reads.retain(|read| *read != (id, key));
             }
@@ -150,9 +154,9 @@ impl EpaxosLoad {
 }
 
 /// Converts a single-key command and its response, if any, to an action in the client history.
-fn to_action(note: &Note, response: Option<&str>) -> Action {
+fn to_action(command: &Note, response: Option<&str>) -> Action {
     let non_empty = |string: &str| (!string.is_empty()).then(|| string.to_owned());
-    let Note::Append(_, suffix) = note else { return Action::Get { result: response.and_then(non_empty) } };
+    let Note::Append(_, suffix) = command else { return Action::Get { result: response.and_then(non_empty) } };
 
     // An append responds with the new value, so removing the suffix gives the old one.
     let old_value = response.map(|new_value| non_empty(new_value.strip_suffix(suffix.as_str()).unwrap_or(new_value)));
@@ -170,6 +174,8 @@ impl<P: Observed<Request = Request<Note>, Output = Output<Note>> + Clone + Hash>
         let node = random_node(self.members, &mut self.rng);
         let owner = random_node(self.members, &mut self.rng);
         let key = KEYS[usize::from(self.rng.random_bool(0.3))];
+
+        // The width of each range is that request's relative weight.
         let request = match self.rng.random_range(0..20) {
             0 | 1 => Request::Compact,
             2..5 => Request::Recover(CommandId { owner, number: self.committed.of(owner) + 1 }),
@@ -185,15 +191,16 @@ impl<P: Observed<Request = Request<Note>, Output = Output<Note>> + Clone + Hash>
         Some(now + Duration::from_millis(self.rng.random_range(1..=self.max_interval_ms)))
     }
 
+    /// Records each request and its response in the client history, and tracks the committed commands.
     fn see(&mut self, now: Duration, happening: &Happening<'_, P>) {
         match happening {
-            Happening::Asked(id, Request::Propose(note @ (Note::Append(key, _) | Note::Get(key)))) => {
-                let invoke = self.history.next_timestamp(now); // unique, so it can also serve as the client's ID
+            Happening::Asked(id, Request::Propose(command @ (Note::Append(key, _) | Note::Get(key)))) => {
+                let invoked_at = self.history.next_timestamp(now); // unique, so it can also serve as the client's ID
                 let call = Call {
-                    client: invoke,
+                    client: invoked_at,
                     key: key.to_string(),
-                    action: to_action(note, None),
-                    invoke,
+                    action: to_action(command, None),
+                    invoke: invoked_at,
                     end: End::Unknown,
                 };
                 self.pending.entry((*id, *key)).or_default().push_back(call);
@@ -203,9 +210,9 @@ impl<P: Observed<Request = Request<Note>, Output = Output<Note>> + Clone + Hash>
                 let lost_calls = KEYS.iter().filter_map(|key| self.pending.remove(&(*id, *key)));
                 self.history.calls.extend(lost_calls.flatten());
             }
-            Happening::Told(_, Output::Committed(command, _)) => self.committed.add(*command),
-            Happening::Told(id, Output::Executed { command, answer, is_asked: true, .. }) => {
-                self.on_response(now, *id, command, Some(answer));
+            Happening::Told(_, Output::Committed(command_id, _)) => self.committed.add(*command_id),
+            Happening::Told(id, Output::Executed { command, answer: response, is_asked: true, .. }) => {
+                self.on_response(now, *id, command, Some(response));
             }
             Happening::Told(id, Output::Unknown(command)) => self.on_response(now, *id, command, None),
             _ => {}

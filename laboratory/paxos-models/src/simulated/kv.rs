@@ -2,7 +2,7 @@
 //! keys, usually at the node that it believes is the leader. The clients' history is checked at the end of the run.
 //!
 //! The clients see only the nodes' outputs and never their state, so they can test any process that has the store's
-//! requests and outputs.
+//! requests and outputs. Each request carries a *token*, which the node returns in its response.
 
 mod client;
 mod observations;
@@ -44,14 +44,15 @@ where
     let quorums = Quorums::majority(NodeSet::first(nodes)).expect("a cluster has nodes");
     let mut cluster = Cluster::new(quorums, move |id, quorums| make(id, quorums, options), KvLoad::new);
 
-    // `Validity` is checked only if each batch holds one command, because it compares the chosen batches with the
-    // clients' requests, which always contain a single command.
+    // The `Validity` invariant compares the chosen batches with the clients' requests, which always contain a single
+    // command. It is therefore checked only if a batch holds one command.
     //
     // The store doesn't report its reads to the `FreshReads` invariant. The linearizability check finds stale reads
     // instead.
     cluster.invariants.retain(|invariant| options.batch_commands == 1 || *invariant != Invariant::Validity);
 
-    // In runs with targeted faults (`aims`), the operator picks a strategy for its membership changes.
+    // In runs with targeted faults (`aims`), which wait for a rare moment to strike, the operator picks a strategy for
+    // its membership changes.
     cluster.adapt = |load, mix| {
         if !mix.aims.is_empty() {
             load.operator.aim(&mut load.rng);
@@ -71,13 +72,14 @@ pub fn service<L: Log>(
 
 /// The workload for a [`Kv`] cluster, which also checks the responses.
 ///
-/// After the faults end, one client writes a value and reads every key. The cluster has recovered once every running
-/// member has applied the slots that had been applied anywhere by that time.
+/// After the faults end, one client appends a value and reads every key. The cluster has recovered once every running
+/// member has applied all the slots that any node had applied when that client finished.
 #[derive(Clone, Debug)]
 pub struct KvLoad {
     rng: ChaCha8Rng,
-    members: NodeSet,
-    /// The maximum interval between calls to `ask` while faults are being injected.
+    /// The initial members and the spare nodes.
+    nodes: NodeSet,
+    /// The maximum interval between polls of this workload while faults are being injected.
     max_interval_ms: u64,
     clients: Vec<Client>,
     /// The number of clients created so far, including those that have been replaced.
@@ -99,12 +101,12 @@ pub struct KvLoad {
 }
 
 impl KvLoad {
-    fn new(mut rng: ChaCha8Rng, members: NodeSet) -> Self {
+    fn new(mut rng: ChaCha8Rng, nodes: NodeSet) -> Self {
         let client_count = rng.random_range(3..=5);
         let max_interval_ms = rng.random_range(2..=40);
         Self {
             rng,
-            members,
+            nodes,
             max_interval_ms,
             clients: (1..=client_count).map(Client::new).collect(),
             client_count,
@@ -129,10 +131,10 @@ impl KvLoad {
     /// Returns the counts that show whether the faults have affected the clients.
     #[must_use]
     pub const fn tally(&self) -> Tally {
-        Tally { undecided: self.observations.history.undecided, ..self.observations.tally }
+        Tally { undecided: self.observations.history.undecided_count, ..self.observations.tally }
     }
 
-    /// Returns the number of changes to the set of voters that were chosen and settled.
+    /// Returns the number of changes to the set of voters that were completed.
     #[must_use]
     pub const fn changes(&self) -> u64 {
         self.operator.settled
@@ -147,18 +149,18 @@ impl KvLoad {
 
         let status_request = |node| (node, Request::client(STATUS_TOKEN, Ask::Status));
         if self.faults_ended {
-            requests.extend(self.members.iter().map(status_request));
+            requests.extend(self.nodes.iter().map(status_request));
             return now + Duration::from_millis(25);
         }
 
-        if let Some(new_members) = self.operator.next(self.members, &mut self.rng) {
+        if let Some(new_members) = self.operator.next(self.nodes, &mut self.rng) {
             let change = Request::client(MEMBERSHIP_TOKEN, Ask::Change(Box::new(new_members)));
-            requests.extend(self.members.iter().map(|node| (node, change.clone())));
+            requests.extend(self.nodes.iter().map(|node| (node, change.clone())));
         }
 
         // Occasionally request a node's status, a campaign or a leadership transfer.
-        let node = random_node(self.members, &mut self.rng);
-        let successor = random_node(self.members, &mut self.rng);
+        let node = random_node(self.nodes, &mut self.rng);
+        let successor = random_node(self.nodes, &mut self.rng);
         match self.rng.random_range(0..80) {
             0..8 => requests.push(status_request(node)),
             8 => requests.push((node, Request::Campaign)),
@@ -168,38 +170,46 @@ impl KvLoad {
         now + Duration::from_millis(self.rng.random_range(1..=self.max_interval_ms))
     }
 
-    /// Lets a client start an operation if it is idle, and then send the request or give up if either is due.
+    /// Starts an operation if the client is idle. Then abandons the operation if its deadline has passed, or otherwise
+    /// sends its request if an attempt is due.
     fn step_client(&mut self, index: usize, now: Duration, requests: &mut Vec<(NodeId, Request)>) {
         if self.clients[index].pending.is_none() {
             let Some(task) = self.next_task(index) else { return };
             self.operation_count += 1;
             let invoke = self.observations.history.next_timestamp(now);
 
-            // A client never gives up on the final tasks, because the cluster hasn't recovered until they complete.
+            // The final tasks have no deadline, because the cluster hasn't recovered until they finish.
             let timeout = Duration::from_millis(self.rng.random_range(300..=3_000));
             let deadline = if self.final_tasks.is_some() { Duration::MAX } else { now + timeout };
             self.clients[index].start(task, self.operation_count, invoke, deadline);
         }
 
-        let Self { clients, rng, observations, faults_ended, members, .. } = self;
+        let Self { clients, rng, observations, faults_ended, nodes, .. } = self;
         let client = &mut clients[index];
         let Some(pending) = &client.pending else { return };
         if now >= pending.deadline {
-            self.replace_client(index);
-        } else if now >= pending.retry_at {
-            // The client usually contacts the node that last responded, or the leader that it was redirected to.
-            // Sometimes it picks a random node instead, which may be a leader that doesn't know it has been deposed.
-            let preferred_node =
-                client.next_node.filter(|_| *faults_ended || !rng.random_bool(RANDOM_NODE_PROBABILITY));
-            let node = preferred_node.unwrap_or_else(|| random_node(*members, rng));
-            if pending.was_sent() {
-                observations.tally.retries += 1;
-            }
+            return self.replace_client(index);
+        }
+        if now < pending.retry_at {
+            return;
+        }
 
-            let (token, payload) = client.next_attempt(now + Duration::from_millis(rng.random_range(50..=300)));
-            if *faults_ended || !rng.random_bool(LOSS_PROBABILITY) {
-                requests.push((node, Request::client(token, payload)));
-            }
+        // The client usually contacts the node that completed its last operation, or the leader that it was
+        // redirected to. During the faults, it sometimes picks a random node instead, which may be a deposed
+        // leader.
+        let node = match client.next_node {
+            Some(known_node) if *faults_ended || !rng.random_bool(RANDOM_NODE_PROBABILITY) => known_node,
+            _ => random_node(*nodes, rng),
+        };
+        if pending.was_sent() {
+            observations.tally.retries += 1;
+        }
+
+        let retry_at = now + Duration::from_millis(rng.random_range(50..=300));
+        let (token, payload) = client.next_attempt(retry_at);
+        let is_lost = !*faults_ended && rng.random_bool(LOSS_PROBABILITY);
+        if !is_lost {
+            requests.push((node, Request::client(token, payload)));
         }
     }
 
@@ -208,7 +218,7 @@ impl KvLoad {
         if let Some(final_tasks) = &mut self.final_tasks {
             return if index == 0 { final_tasks.pop_front() } else { None };
         }
-        if self.faults_ended || self.rng.random_bool(0.3) {
+        if self.faults_ended || self.rng.random_bool(IDLE_PROBABILITY) {
             return None;
         }
 
@@ -220,8 +230,9 @@ impl KvLoad {
             7..9 => Kind::CompareAndSwap,
             _ => Kind::Delete,
         };
+
         let (key, action) = self.generator.next(key, kind, self.operation_count + 1);
-        Some(Task { key, action, through_log: self.rng.random_bool(0.3) })
+        Some(Task { key, action, through_log: self.rng.random_bool(LOGGED_READ_PROBABILITY) })
     }
 
     /// Advances the final phase of the run, once the faults have ended and all clients are idle. The first step gives a
@@ -239,9 +250,10 @@ impl KvLoad {
                     action: Action::append("last."),
                     through_log: true,
                 };
+
                 let keys = self.observations.keys(&write.key);
                 let read = |key| Task { key, action: Action::get(), through_log: false };
-                self.final_tasks = Some([write].into_iter().chain(keys.into_iter().map(read)).collect());
+                self.final_tasks = Some(std::iter::once(write).chain(keys.into_iter().map(read)).collect());
             }
             Some(tasks) if tasks.is_empty() && self.recovery_slot.is_none() => {
                 self.recovery_slot = Some(Slot(self.observations.first_unapplied_slot));
@@ -257,8 +269,8 @@ impl KvLoad {
         self.observations.finish_call(old_client.to_call(End::Unknown));
     }
 
-    /// Delivers a response from node `id` to its client, unless the response is lost or the client is no longer waiting
-    /// for it.
+    /// Checks a response from node `id` and delivers it to its client, unless the response is lost or the client is no
+    /// longer waiting for it.
     fn on_response(&mut self, now: Duration, id: NodeId, token: u64, reply: &Reply) {
         self.observations.check_response(token, reply);
         let Some(index) = self.clients.iter().position(|client| client.is_waiting_for(token)) else { return };
@@ -269,7 +281,7 @@ impl KvLoad {
         let client = &mut self.clients[index];
         match reply {
             Reply::Done(Outcome::Opened(session)) => {
-                let has_expired = !self.faults_ended && self.rng.random_bool(LOSS_PROBABILITY);
+                let has_expired = !self.faults_ended && self.rng.random_bool(SESSION_EXPIRY_PROBABILITY);
                 client.on_session_opened(*session, has_expired);
             }
             Reply::Done(Outcome::Failed(failure)) if failure.is_unknown() => {
@@ -293,6 +305,7 @@ impl KvLoad {
                     let problem = format!("unexpected response to {:?}: {reply:?}", task.action);
                     return self.observations.history.report_problem(problem);
                 };
+
                 self.generator.store(&task.key, &action);
                 let end = End::Returned(self.observations.history.next_timestamp(now));
                 let call = client.to_call(end).map(|call| Call { action, ..call });
@@ -307,9 +320,9 @@ impl<P: Observed<Request: From<Request>, Output = Output> + Clone + Hash> Load<P
     fn ask(&mut self, now: Duration, world: &World<P>, requests: &mut Vec<(NodeId, P::Request)>) -> Option<Duration> {
         self.operator.follow(world);
         let mut store_requests = Vec::new();
-        let next_ask = self.generate_requests(now, &mut store_requests);
+        let next_poll_at = self.generate_requests(now, &mut store_requests);
         requests.extend(store_requests.into_iter().map(|(node, request)| (node, request.into())));
-        Some(next_ask)
+        Some(next_poll_at)
     }
 
     fn hand_over(&self, successor: NodeId) -> Option<P::Request> {
@@ -349,8 +362,9 @@ impl<P: Observed<Request: From<Request>, Output = Output> + Clone + Hash> Load<P
     }
 
     fn has_recovered(&self, nodes: NodeSet, _: &World<P>) -> bool {
-        let Some((recovery_slot, nodes)) = self.recovery_slot.zip(self.operator.members(nodes)) else { return false };
-        nodes.iter().all(|id| self.applied.get(&id).is_some_and(|applied| *applied >= recovery_slot))
+        let Some(recovery_slot) = self.recovery_slot else { return false };
+        let Some(members) = self.operator.members(nodes) else { return false };
+        members.iter().all(|id| self.applied.get(&id).is_some_and(|applied| *applied >= recovery_slot))
     }
 
     fn complaint(&mut self, _: &World<P>) -> Option<String> {
@@ -364,9 +378,17 @@ const STATUS_TOKEN: u64 = 0;
 /// The token for all membership change requests.
 const MEMBERSHIP_TOKEN: u64 = 1 << 63;
 
-/// The probability that a request or response is lost between a client and a node. It is also the probability that a
-/// client stalls after opening its session, for long enough that the session expires.
+/// The probability that a request or response is lost between a client and a node.
 const LOSS_PROBABILITY: f64 = 0.05;
+
+/// The probability that a client's new session expires before its first use.
+const SESSION_EXPIRY_PROBABILITY: f64 = 0.05;
+
+/// The probability that an idle client stays idle until the next poll.
+const IDLE_PROBABILITY: f64 = 0.3;
+
+/// The probability that a read goes through the log, like a write.
+const LOGGED_READ_PROBABILITY: f64 = 0.3;
 
 /// The probability that a client contacts a random node even though it knows which one to use.
 const RANDOM_NODE_PROBABILITY: f64 = 0.3;
@@ -380,6 +402,6 @@ const RETRY_DELAY: Duration = Duration::from_millis(20);
 /// The keys that clients use. Appends are the only writes to the two lists.
 const KEYS: [&str; 4] = ["list1", "list2", "key1", "key2"];
 
-/// After 300 operations on a key, a new key replaces it, so `key1.0` is followed by `key1.1`. The checker has to
+/// A key is renamed at every 301st use, so `key1.0` is followed by `key1.1`. The linearizability checker has to
 /// consider all operations on a key together, which would take too long with many more of them.
 const KEY_RENAME_THRESHOLD: u64 = 301;

@@ -44,8 +44,9 @@ pub fn multi<P, F: Fn(NodeId, Quorums, Options) -> P>(nodes: u8, make: F) -> Mul
 #[derive(Clone, Debug)]
 pub struct MultiLoad {
     rng: ChaCha8Rng,
-    members: NodeSet,
-    /// The maximum interval between calls to `ask` while faults are being injected.
+    /// The initial members and the spare nodes.
+    nodes: NodeSet,
+    /// The maximum interval between polls of this workload while faults are being injected.
     max_interval_ms: u64,
     /// A counter that makes commands and read IDs unique.
     request_number: u64,
@@ -68,11 +69,12 @@ pub struct MultiLoad {
     new_leader: Option<NodeId>,
     /// The nodes that still believe they are the leader, although another leader has just delivered a slot.
     competing_leaders: NodeSet,
-    /// The snapshots to request next if [`Mix::unlike`] is set. All nodes take these snapshots at the same slots.
+    /// The snapshots to request next, in runs where each node's snapshots differ ([`Mix::unlike`]). All nodes take them
+    /// at the same slots.
     pending_snapshots: Vec<(NodeId, Slot)>,
     /// The number of such snapshots requested so far.
     snapshot_count: u64,
-    problem: Option<String>,
+    snapshot_problem: Option<String>,
 }
 
 /// Returns snapshot data that spans two parts and repeats a single letter. Consecutive numbers give different letters,
@@ -82,11 +84,11 @@ fn distinct_snapshot(number: u64) -> Bytes {
 }
 
 impl MultiLoad {
-    fn new(mut rng: ChaCha8Rng, members: NodeSet) -> Self {
+    fn new(mut rng: ChaCha8Rng, nodes: NodeSet) -> Self {
         let max_interval_ms = rng.random_range(5..=100);
         Self {
             rng,
-            members,
+            nodes,
             max_interval_ms,
             request_number: 0,
             faults_ended: false,
@@ -100,23 +102,40 @@ impl MultiLoad {
             competing_leaders: NodeSet::EMPTY,
             pending_snapshots: Vec::new(),
             snapshot_count: 0,
-            problem: None,
+            snapshot_problem: None,
         }
     }
 
     /// Enables the features in `mix` for this run.
     fn adapt(&mut self, mix: &Mix) {
         self.mix = mix.clone();
-        if !mix.aims.is_empty() {
+        if self.has_targeted_faults() {
             self.operator.aim(&mut self.rng);
             self.requests_leader_changes = self.rng.random_bool(0.3);
         }
     }
 
-    /// Returns the number of changes to the set of voters that were chosen and settled.
+    /// Returns the number of changes to the set of voters that were completed.
     #[must_use]
     pub const fn changes(&self) -> u64 {
         self.operator.settled
+    }
+
+    fn has_targeted_faults(&self) -> bool {
+        !self.mix.aims.is_empty()
+    }
+
+    /// Appends a command and a read for `leader`. In runs with batching (`joined`), it adds up to two more commands.
+    fn add_leader_requests(&mut self, leader: NodeId, requests: &mut Vec<(NodeId, Request<String>)>) {
+        let prefix = if self.faults_ended { AFTER_FAULTS_PREFIX } else { "c" };
+        requests.push((leader, Request::Propose(format!("{prefix}{}at{leader}", self.request_number))));
+
+        let extra_commands = if self.mix.joined { self.rng.random_range(0..3) } else { 0 };
+        for nth in 0..extra_commands {
+            requests.push((leader, Request::Propose(format!("{prefix}{}.{nth}at{leader}", self.request_number))));
+        }
+
+        requests.push((leader, Request::Read(self.request_number)));
     }
 }
 
@@ -128,7 +147,7 @@ where
         self.request_number += 1;
 
         self.operator.follow(world);
-        let membership_change = self.operator.next(self.members, &mut self.rng);
+        let membership_change = self.operator.next(self.nodes, &mut self.rng);
         if !self.faults_ended
             && let Some(new_members) = membership_change
         {
@@ -136,22 +155,14 @@ where
         }
 
         for leader in self.leaders {
-            // The prefix lets `see` recognise the commands that were proposed after the faults ended.
-            let prefix = if self.faults_ended { "after" } else { "c" };
-            requests.push((leader, Request::Propose(format!("{prefix}{}at{leader}", self.request_number))));
-            let extra_commands = if self.mix.joined { self.rng.random_range(0..3) } else { 0 };
-            requests.extend(
-                (0..extra_commands)
-                    .map(|nth| (leader, Request::Propose(format!("{prefix}{}.{nth}at{leader}", self.request_number)))),
-            );
-            requests.push((leader, Request::Read(self.request_number)));
+            self.add_leader_requests(leader, requests);
         }
         if self.faults_ended {
             return Some(now + Duration::from_millis(100));
         }
 
         // Occasionally request a snapshot, a campaign or a leadership transfer.
-        let node = random_node(self.members, &mut self.rng);
+        let node = random_node(self.nodes, &mut self.rng);
         match self.rng.random_range(0..20) {
             0..3 if !self.mix.without_snapshots && !self.mix.unlike => {
                 if let Some(upto) = self.delivered.get(&node).copied() {
@@ -164,6 +175,7 @@ where
             }
             _ => {}
         }
+
         Some(now + Duration::from_millis(self.rng.random_range(1..=self.max_interval_ms)))
     }
 
@@ -196,31 +208,33 @@ where
     fn see(&mut self, _: Duration, happening: &Happening<'_, P>) {
         match happening {
             Happening::Told(id, Output::Leads { .. }) => {
-                let has_targeted_faults = !self.mix.aims.is_empty();
-                self.new_leader = if has_targeted_faults && !self.leaders.is_empty() { Some(*id) } else { None };
+                let is_contested = self.has_targeted_faults() && !self.leaders.is_empty();
+                self.new_leader = is_contested.then_some(*id);
                 self.leaders.insert(*id);
             }
             Happening::Told(id, Output::Installed { upto, state })
                 if self.mix.unlike && state.as_slice().first() != state.as_slice().last() =>
             {
-                self.problem = Some(format!("{id} mixed parts of two different snapshots of the slots below {upto}"));
+                self.snapshot_problem =
+                    Some(format!("{id} mixed parts of two different snapshots of the slots below {upto}"));
             }
             Happening::Told(id, Output::Follows { .. }) => self.leaders = self.leaders.without(*id),
             Happening::Crashed(id, _) => {
                 self.leaders = self.leaders.without(*id);
                 self.delivered.remove(id);
             }
+
             Happening::Fact(id, Fact::Learned { slot, value }) => {
                 self.delivered.insert(*id, slot.next());
-                // Every node takes a snapshot after every 16th slot.
-                if self.mix.unlike && slot.next().0 % 16 == 0 {
+
+                if self.mix.unlike && slot.next().0 % SNAPSHOT_INTERVAL_SLOTS == 0 {
                     self.pending_snapshots.push((*id, slot.next()));
                 }
-                if !self.mix.aims.is_empty() && self.leaders.contains(*id) {
+                if self.has_targeted_faults() && self.leaders.contains(*id) {
                     self.competing_leaders = self.leaders.without(*id);
                 }
                 if let Entry::Command(command) = value
-                    && command.starts_with("after")
+                    && command.starts_with(AFTER_FAULTS_PREFIX)
                 {
                     self.recovery_slot = self.recovery_slot.or(Some(*slot));
                 }
@@ -235,7 +249,7 @@ where
     }
 
     fn complaint(&mut self, _: &World<P>) -> Option<String> {
-        self.problem.take()
+        self.snapshot_problem.take()
     }
 
     fn stopped(&self) -> NodeSet {
@@ -243,7 +257,14 @@ where
     }
 
     fn has_recovered(&self, nodes: NodeSet, _: &World<P>) -> bool {
-        let Some((recovery_slot, nodes)) = self.recovery_slot.zip(self.operator.members(nodes)) else { return false };
-        nodes.iter().all(|id| self.delivered.get(&id).is_some_and(|delivered| *delivered > recovery_slot))
+        let Some(recovery_slot) = self.recovery_slot else { return false };
+        let Some(members) = self.operator.members(nodes) else { return false };
+        members.iter().all(|id| self.delivered.get(&id).is_some_and(|delivered| *delivered > recovery_slot))
     }
 }
+
+/// Marks the commands that were proposed after the faults ended.
+const AFTER_FAULTS_PREFIX: &str = "after";
+
+/// How often every node takes a snapshot if [`Mix::unlike`] is set.
+const SNAPSHOT_INTERVAL_SLOTS: u64 = 16;

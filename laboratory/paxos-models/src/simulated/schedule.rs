@@ -54,7 +54,7 @@ where
     }
 
     fn load(&self, _: u64) -> ScheduleLoad<P> {
-        ScheduleLoad { remaining: self.requests.clone().into(), messages: 0, syncs: 0, outputs: Vec::new() }
+        ScheduleLoad { remaining_requests: self.requests.clone().into(), messages: 0, syncs: 0, outputs: Vec::new() }
     }
 
     fn limits(&self) -> Limits {
@@ -75,8 +75,7 @@ where
 /// Earlier events aren't counted.
 #[derive(Clone, Debug)]
 pub struct ScheduleLoad<P: Process> {
-    /// The requests that haven't been made yet.
-    remaining: VecDeque<(Duration, NodeId, P::Request)>,
+    remaining_requests: VecDeque<(Duration, NodeId, P::Request)>,
     /// The number of messages sent between different nodes.
     pub messages: u32,
     /// The total number of syncs on all disks.
@@ -86,15 +85,16 @@ pub struct ScheduleLoad<P: Process> {
 }
 
 impl<P: Observed + Clone + Hash> Load<P> for ScheduleLoad<P> {
+    /// Makes the requests that are due, and returns the time of the next one.
     fn ask(&mut self, now: Duration, _: &World<P>, requests: &mut Vec<(NodeId, P::Request)>) -> Option<Duration> {
-        while let Some((_, id, request)) = self.remaining.pop_front_if(|(due, ..)| *due <= now) {
+        while let Some((_, id, request)) = self.remaining_requests.pop_front_if(|(due, ..)| *due <= now) {
             requests.push((id, request));
         }
-        self.remaining.front().map(|(due, ..)| *due)
+        self.remaining_requests.front().map(|(due, ..)| *due)
     }
 
     fn see(&mut self, now: Duration, happening: &Happening<'_, P>) {
-        if !self.remaining.is_empty() {
+        if !self.remaining_requests.is_empty() {
             return;
         }
 
@@ -108,6 +108,7 @@ impl<P: Observed + Clone + Hash> Load<P> for ScheduleLoad<P> {
 
     fn mended(&mut self, _: Duration) {}
 
+    /// Always true, because a scheduled run doesn't check for recovery.
     fn has_recovered(&self, _: NodeSet, _: &World<P>) -> bool {
         true
     }

@@ -27,6 +27,10 @@ const STATES_COLUMN: usize = 2;
 const DEPTH_COLUMN: usize = 3;
 const MEMORY_COLUMN: usize = 4;
 const NAME_COLUMN: usize = 5;
+const CELLS_PER_ROW: usize = 7;
+
+/// The length of a state file's binary header. The model's name is on the line that follows it.
+const HEADER_BYTES: usize = 16;
 
 /// A search can resume only from a state file that has the same model name, so the names must not change.
 #[test]
@@ -38,8 +42,9 @@ fn state_files_keep_their_model_names() {
         claim.check(Some(&file), &Limits { states: 1, ..Limits::default() }, &mut |_| {}).expect("a new file");
         let bytes = fs::read(&file).expect("the file");
         fs::remove_file(&file).expect("the file");
-        // The model's name is on the first line after the 16-byte binary header.
-        names.extend(String::from_utf8_lossy(&bytes[16..]).lines().next().map(str::to_owned));
+
+        let text = String::from_utf8_lossy(&bytes[HEADER_BYTES..]);
+        names.extend(text.lines().next().map(str::to_owned));
     }
 
     let expected = "basic; cas; epaxos; fast; late expiry; log of basic; log of fast; multi; multi, apart; multi, \
@@ -51,10 +56,9 @@ fn state_files_keep_their_model_names() {
 #[test]
 fn small_claims_hold_with_the_expected_state_counts() {
     let rows = read_book_rows();
-    for claim in claims::all()
-        .into_iter()
-        .filter(|claim| claim.quick && (is_full_run() || claim.states <= MAX_STATES_BY_DEFAULT))
-    {
+    let is_small = |claim: &claims::Claim| claim.quick && (is_full_run() || claim.states <= MAX_STATES_BY_DEFAULT);
+
+    for claim in claims::all().into_iter().filter(is_small) {
         let report = claim.check(None, &Limits::default(), &mut |_| {}).expect("no file");
         assert_eq!(report.progress.states, claim.states, "{}", claim.description);
         assert_eq!(claim.is_confirmed_by(&report), Some(true), "{}: {:?}", claim.description, report.verdict);
@@ -73,8 +77,8 @@ fn small_claims_hold_with_the_expected_state_counts() {
 
 type ReconfigurableReplica = Changed<paxos::multi::Replica<char>, DropHeartbeatReplies>;
 
-/// Makes a node report a gap in its log as soon as it learns that the membership change has settled. This violates
-/// `LogsArePrefixes`, so a search stops at the first run that gets that far.
+/// Makes a node report a gap in its log as soon as it learns that the membership change has *settled* (completed). This
+/// violates `LogsArePrefixes`, so a search stops at the first run that gets that far.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct FailWhenSettled;
 
@@ -96,6 +100,7 @@ fn every_membership_claim_reaches_a_settled_change() {
         let Protocol::Reconfigurable(initial_members, bounds) = &claim.protocol else {
             panic!("{} changes nothing", claim.name)
         };
+
         let world = World::new(claim.setting, |id| Changed(claims::changeable(id, *initial_members), FailWhenSettled));
         let invariants = vec![Invariant::LogsArePrefixes];
         let depth = claim.depth.unwrap_or(usize::MAX);
@@ -110,8 +115,10 @@ fn every_membership_claim_reaches_a_settled_change() {
 fn read_book_rows() -> Vec<Vec<String>> {
     let chapter = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/src/claims.md");
     let book = fs::read_to_string(chapter).expect("the chapter");
+
     let split_cells = |line: &str| -> Vec<String> { line.split('|').map(|cell| cell.trim().to_owned()).collect() };
-    let rows = book.lines().map(split_cells).filter(|row| row.len() == 7 && row[NAME_COLUMN].starts_with('`'));
+    let rows =
+        book.lines().map(split_cells).filter(|row| row.len() == CELLS_PER_ROW && row[NAME_COLUMN].starts_with('`'));
     rows.filter(|row| row[DESCRIPTION_COLUMN] != "every run of").collect()
 }
 

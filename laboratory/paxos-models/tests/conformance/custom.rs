@@ -56,5 +56,6 @@ fn a_non_deterministic_state_machine_is_detected() {
 #[test]
 fn a_restored_state_machine_behaves_like_the_original() {
     HIDDEN_STATE.set(0);
+    // Compare each restored node with one that has replayed its whole log, unless that log has a gap.
     a_checkpoint_answers_like_the_log(&custom::<Sum>(3), 0..default_seed_count(), |service| has_gap(service.replica()));
 }

@@ -55,20 +55,22 @@ fn is_full_run() -> bool {
 conformance!(basic, simulated::basic(3, BasicReplica::new), 0..scaled_seed_count(60));
 conformance!(fast, simulated::fast(3, paxos_fast::Replica::<String>::new), 0..scaled_seed_count(60));
 conformance!(fast_of_five, simulated::fast(5, paxos_fast::Replica::<String>::new), 0..default_seed_count());
+
 conformance!(multi, simulated::multi(3, paxos_multi::Replica::<String>::new), 0..default_seed_count());
 conformance!(multi_of_five, simulated::multi(5, paxos_multi::Replica::<String>::new), 0..default_seed_count());
-conformance!(small, simulated::multi(3, small_log), 0..default_seed_count());
-conformance!(small_with_layers, simulated::multi(3, small_log_with_layers).spare(2), 0..default_seed_count());
+conformance!(small, simulated::multi(3, small_replica), 0..default_seed_count());
+conformance!(small_with_layers, simulated::multi(3, small_replica_with_layers).spare(2), 0..default_seed_count());
 conformance!(thrifty, simulated::multi(3, thrifty_replica), 0..default_seed_count());
 conformance!(batching_multi, batching_cluster(paxos_multi::Replica::<String>::new), 0..default_seed_count());
 conformance!(batching_raft, batching_cluster(paxos_raft::Replica::<String>::new), 0..default_seed_count());
 conformance!(raft, simulated::multi(3, paxos_raft::Replica::<String>::new), 0..default_seed_count());
+
 conformance!(cas, simulated::cas(3, CasReplica::new), 0..default_seed_count());
-conformance!(epaxos, simulated::epaxos(3, Epaxos::new), 0..default_seed_count());
+conformance!(epaxos, simulated::epaxos(3, EpaxosReplica::new), 0..default_seed_count());
 conformance!(kv_on_epaxos, store_on_epaxos(3), 0..default_seed_count());
 conformance!(
     epaxos_sending_once,
-    simulated::epaxos(5, |id, quorums| Epaxos::new(id, quorums).sending_once(0)),
+    simulated::epaxos(5, |id, quorums| EpaxosReplica::new(id, quorums).sending_once(0)),
     0..default_seed_count()
 );
 conformance!(
@@ -78,6 +80,7 @@ conformance!(
     }),
     0..default_seed_count()
 );
+
 conformance!(
     log_of_basic,
     simulated::without_leader(simulated::multi(3, paxos_instances::OfBasic::<String>::new)),
@@ -88,17 +91,20 @@ conformance!(
     simulated::without_leader(simulated::multi(3, paxos_instances::OfFast::<String>::new).with(fast_quorums())),
     0..default_seed_count()
 );
+
 conformance!(kv, store_on_log(paxos_multi::Replica::new), 0..default_seed_count());
 conformance!(kv_on_raft, store_on_log(paxos_raft::Replica::new), 0..default_seed_count());
 conformance!(kv_on_basic, store_on_log(paxos_instances::OfBasic::new), 0..default_seed_count());
 conformance!(kv_on_fast, store_on_log(paxos_instances::OfFast::new).with(fast_quorums()), 0..default_seed_count());
 
-fn small_log(id: NodeId, quorums: Quorums, _: Options) -> paxos::small::Replica<String> {
+fn small_replica(id: NodeId, quorums: Quorums, _: Options) -> paxos::small::Replica<String> {
     paxos::small::Replica::new(id, quorums)
 }
 
-fn small_log_with_layers(id: NodeId, quorums: Quorums, options: Options) -> Reads<Changing<String>> {
-    Reads::new(Changing::new(small_log(id, quorums, options), 2, Commands::text()))
+/// Creates a `paxos-small` replica with its layers for membership changes and reads.
+fn small_replica_with_layers(id: NodeId, quorums: Quorums, options: Options) -> Reads<Changing<String>> {
+    let window = 2;
+    Reads::new(Changing::new(small_replica(id, quorums, options), window, Commands::text()))
 }
 
 /// Returns a three-node cluster that runs the key-value store on the log that `make_log` creates.
@@ -127,7 +133,7 @@ fn store_on_epaxos_retaining(
     })
 }
 
-type Epaxos = paxos::epaxos::Replica<paxos::epaxos::Note>;
+type EpaxosReplica = paxos::epaxos::Replica<paxos::epaxos::Note>;
 
 type BasicReplica = paxos_basic::Replica<String>;
 
@@ -169,8 +175,8 @@ fn thrifty_replica(id: NodeId, quorums: Quorums, options: Options) -> paxos_mult
     paxos_multi::Replica::new(id, quorums, options).thrifty(true)
 }
 
-// The store on registers reports no facts to the invariants, so only its determinism is tested here. `sweeps.rs` checks
-// its runs through the client history.
+// The store on registers gives the invariants nothing to check, so only its determinism is tested here. `sweeps.rs`
+// checks its runs through the client history.
 conformance!(kv_on_registers, store_on_registers(), 0..20, the_same_seed_is_the_same_run, every_step_is_deterministic);
 
 /// A deliberate bug in a process, which the conformance tests must detect.
@@ -202,8 +208,11 @@ impl Change<BasicReplica> for Bug {
     }
 
     fn checkpoint(&self, process: &BasicReplica) -> Vec<Record<String>> {
-        let records = process.checkpoint().into_iter();
-        records.filter(|record| *self != Self::CheckpointOmitsVotes || !is_vote(record)).collect()
+        let mut records = process.checkpoint();
+        if *self == Self::CheckpointOmitsVotes {
+            records.retain(|record| !is_vote(record));
+        }
+        records
     }
 }
 

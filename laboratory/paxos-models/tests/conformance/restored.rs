@@ -21,14 +21,17 @@ use paxos_sim::{
 };
 
 use crate::{
-    BasicReplica, Bug, CasReplica, Epaxos, cluster_with_bug, default_seed_count, fast_quorums, small_log,
-    small_log_with_layers, store_on_epaxos_retaining, store_on_log, store_on_registers,
+    BasicReplica, Bug, CasReplica, EpaxosReplica, cluster_with_bug, default_seed_count, fast_quorums, small_replica,
+    small_replica_with_layers, store_on_epaxos_retaining, store_on_log, store_on_registers,
 };
 
 const THIS_NODE: NodeId = NodeId(1);
 const PEER: NodeId = NodeId(2);
 const LOW_BALLOT: Ballot = Ballot { round: 1, node: PEER };
 const HIGH_BALLOT: Ballot = Ballot { round: 2, node: PEER };
+
+/// How many of the following events a restored process must handle like the original.
+const MAX_COMPARED_EVENTS: usize = 200;
 
 fn majority() -> Quorums {
     Quorums::majority(NodeSet::first(3)).expect("a majority of three")
@@ -37,7 +40,8 @@ fn majority() -> Quorums {
 /// Simulates `system`, and checks at every restart that restoring a checkpoint is equivalent to replaying the whole
 /// log.
 fn check_restarts(system: &impl System) {
-    a_checkpoint_answers_like_the_log(system, 0..default_seed_count() / 2, |_| false);
+    let may_differ = |_: &_| false;
+    a_checkpoint_answers_like_the_log(system, 0..default_seed_count() / 2, may_differ);
 }
 
 /// Whether the replica knows of chosen slots beyond a gap in its log. A checkpoint keeps only the votes in those slots,
@@ -59,7 +63,7 @@ fn checkpoints_restore_leaderless_replicas() {
         simulated::multi(3, paxos_instances::OfFast::<String>::new).with(fast_quorums()),
     ));
     check_restarts(&simulated::cas(3, CasReplica::new));
-    check_restarts(&simulated::epaxos(3, |id, quorums| Epaxos::new(id, quorums).retaining(0)));
+    check_restarts(&simulated::epaxos(3, |id, quorums| EpaxosReplica::new(id, quorums).retaining(0)));
 }
 
 /// These runs include membership changes and lost disks.
@@ -73,8 +77,8 @@ fn checkpoints_restore_multi_paxos_replicas() {
 
 #[test]
 fn checkpoints_restore_paxos_small_replicas() {
-    check_restarts(&simulated::multi(3, small_log));
-    check_restarts(&simulated::multi(3, small_log_with_layers).spare(2));
+    check_restarts(&simulated::multi(3, small_replica));
+    check_restarts(&simulated::multi(3, small_replica_with_layers).spare(2));
 }
 
 #[test]
@@ -119,7 +123,8 @@ fn check_in_isolation<P: Process + Clone>(initial: &P, events: &[EventOf<P>], st
 
     for (index, event) in events.iter().enumerate() {
         if index.is_multiple_of(stride) {
-            a_checkpoint_answers_like(replayed.clone(), initial.clone(), events[index..].iter().take(200).cloned());
+            let next_events = events[index..].iter().take(MAX_COMPARED_EVENTS).cloned();
+            a_checkpoint_answers_like(replayed.clone(), initial.clone(), next_events);
         }
 
         let mut out = paxos_process::Effects::new();
@@ -162,15 +167,13 @@ fn checkpoints_restore_each_role_in_isolation() {
         let mut log_events = simulated_events(&simulated::multi(3, paxos_multi::Replica::<String>::new), seed);
         check_in_isolation(&Acceptor::new(), &log_events, 50);
         check_in_isolation(&paxos_learner::multi::Learner::new(majority(), OPTIONS.retain), &log_events, 50);
+
         // In a replica, the failure detector starts elections. A proposer on its own needs explicit requests.
         for event in log_events.iter_mut().step_by(20) {
             *event = Event::Request(multi::Request::Campaign);
         }
-        check_in_isolation(
-            &paxos_proposer::multi::Proposer::new(THIS_NODE, majority(), OPTIONS.window),
-            &log_events,
-            50,
-        );
+        let proposer = paxos_proposer::multi::Proposer::new(THIS_NODE, majority(), OPTIONS.window);
+        check_in_isolation(&proposer, &log_events, 50);
     }
 }
 
@@ -198,7 +201,8 @@ fn checkpoints_restore_an_acceptor_after_any_four_calls() {
     let call_kinds = 3 + messages.len();
 
     // A sequence is a four-digit number in base `call_kinds`, with one digit for each call.
-    let cases = (0..call_kinds.pow(4)).flat_map(|n| [(Acceptor::new(), n), (Acceptor::without_memory(), n)]);
+    let initial_acceptors = || [Acceptor::new(), Acceptor::without_memory()];
+    let cases = (0..call_kinds.pow(4)).flat_map(|sequence| initial_acceptors().map(|acceptor| (acceptor, sequence)));
     for (mut original, sequence) in cases {
         for digit in 0..4 {
             make_call(&mut original, sequence / call_kinds.pow(digit) % call_kinds);
@@ -223,17 +227,23 @@ fn checkpoints_restore_an_acceptor_after_any_four_calls() {
 #[test]
 fn checkpoints_restore_a_proposer_after_disk_recovery() {
     let initial = paxos_proposer::multi::Proposer::<char>::new(PEER, majority(), OPTIONS.window);
-    for (round, node) in [1, 2, u64::MAX].into_iter().flat_map(|round| (1..=3).map(move |node| (round, NodeId(node)))) {
-        let mut original = initial.clone();
-        original.replay(Record::Recalled(Some(Ballot { round, node }), Slot(0)));
-        a_checkpoint_answers_like(original, initial.clone(), [Event::Request(multi::Request::Campaign)]);
+
+    for round in [1, 2, u64::MAX] {
+        for node in NodeSet::first(3) {
+            let mut original = initial.clone();
+            original.replay(Record::Recalled(Some(Ballot { round, node }), Slot(0)));
+            a_checkpoint_answers_like(original, initial.clone(), [Event::Request(multi::Request::Campaign)]);
+        }
     }
 }
 
 /// The simulated runs don't cover this case, because their snapshots have only one part.
 #[test]
 fn checkpoints_restore_a_node_that_has_received_part_of_a_snapshot() {
-    let parts = || SnapshotPart::cut(Slot(5), &b"a state"[..].into(), 0, 3);
+    let offset = 0;
+    let part_bytes = 3;
+    let parts = || SnapshotPart::cut(Slot(5), &b"a state"[..].into(), offset, part_bytes);
+
     let events: Vec<_> = parts().map(|part| receive(PEER, Message::<String>::Snapshot(part))).collect();
     check_in_isolation(&paxos_learner::multi::Learner::new(majority(), 0), &events, 1);
     check_in_isolation(&paxos_multi::Replica::new(THIS_NODE, majority(), OPTIONS), &events, 1);

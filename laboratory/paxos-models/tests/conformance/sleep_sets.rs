@@ -1,5 +1,6 @@
-//! Tests the model checker's *sleep sets*, an optimisation that skips choices that can't lead to a new state. The
-//! checker is compared with a naive search that stores complete states in a set and tries every choice.
+//! Tests the model checker's *sleep sets*, an optimisation that skips choices (steps, such as delivering a message)
+//! that can't lead to a new state. The checker is compared with a naive search that stores every *world* (complete
+//! cluster state) in a set and tries every choice.
 
 use std::{collections::HashSet, num::NonZero};
 
@@ -37,17 +38,19 @@ fn check_commuting_pairs<P: Checkable>(world: &World<P>, bounds: &Bounds<P::Requ
     };
 
     let mut pair_count = 0;
-    for (first, second) in choices.iter().flat_map(|first| choices.iter().map(move |second| (first, second))) {
-        let Some(commute) = world.commute(bounds, first, second) else { continue };
-        // The checker may skip the order in which `second` comes before `first`.
-        let Some(skipped_result) = apply_later(&successor(world, bounds, second), first) else { continue };
-        let after_first = successor(world, bounds, first);
-        if commute == Commute::Always || !after_first.is_unsynced() {
-            assert!(
-                apply_later(&after_first, second) == Some(skipped_result),
-                "{first:?} and {second:?} do not commute"
-            );
-            pair_count += 1;
+    for first in &choices {
+        for second in &choices {
+            let Some(commute) = world.commute(bounds, first, second) else { continue };
+            // The checker may skip the order in which `second` comes before `first`.
+            let Some(skipped_result) = apply_later(&successor(world, bounds, second), first) else { continue };
+
+            // Some pairs commute only if `first` leaves no record to sync.
+            let after_first = successor(world, bounds, first);
+            if commute == Commute::Always || !after_first.is_unsynced() {
+                let explored_result = apply_later(&after_first, second);
+                assert!(explored_result == Some(skipped_result), "{first:?} and {second:?} do not commute");
+                pair_count += 1;
+            }
         }
     }
     pair_count
@@ -70,6 +73,7 @@ fn naive_search<P: Checkable>(
 
     while !frontier.is_empty() && visited.len() < max_states {
         states_per_depth.push(frontier.len());
+
         let mut next_frontier = Vec::new();
         for world in &frontier {
             if visited.len() < 500 {
@@ -78,6 +82,7 @@ fn naive_search<P: Checkable>(
             let children = possible_choices(world, bounds).into_iter().map(|choice| successor(world, bounds, &choice));
             next_frontier.extend(children.filter(|child| visited.insert(child.clone())));
         }
+
         frontier = next_frontier;
     }
 
@@ -85,13 +90,14 @@ fn naive_search<P: Checkable>(
     states_per_depth
 }
 
-/// Both searches must find the same number of states at each depth. The selected claims cover crashes, a lost disk, a
-/// timeout, a duplicate message, a read, a register, logs and single-decree Paxos, so they include both choices that
-/// commute and choices that don't. Only the smallest claims are searched to the end.
+/// Both searches must find the same number of states at each depth. The selected *claims* (predefined searches) cover
+/// crashes, a lost disk, a timeout, a duplicate message, a read, a register, logs and single-decree Paxos, so they
+/// include both choices that commute and choices that don't. Only the smallest are searched to the end.
 #[test]
 fn skipped_choices_lead_to_no_new_states() {
     let single_decree_claims = ["basic-even-crash", "basic-duplicate-short", "basic-retry-short", "cas-crash-short"];
     let log_claims = ["log-lost-short", "log-crash-short", "log-read-short", "raft-crash-short"];
+
     for name in single_decree_claims.into_iter().chain(log_claims) {
         let claim = named(name).expect("a claim");
         let multi = |id, quorums| paxos_multi::Replica::new(id, quorums, Options::default());
@@ -109,7 +115,8 @@ fn skipped_choices_lead_to_no_new_states() {
         for depth in [max_depth / 3, max_depth / 2, max_depth] {
             let limited_claim = Claim { depth: Some(depth), ..claim.clone() };
             let progress = limited_claim.check(None, &limits, &mut |_| {}).expect("no file").progress;
-            assert_eq!((progress.states, progress.depth), (states_per_depth[..=depth].iter().sum(), depth), "{name}");
+            let expected_states: usize = states_per_depth[..=depth].iter().sum();
+            assert_eq!((progress.states, progress.depth), (expected_states, depth), "{name}");
         }
     }
 }

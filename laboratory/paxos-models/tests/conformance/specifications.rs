@@ -5,5 +5,7 @@ use paxos_models::lamport::{GraphSize, count};
 
 #[test]
 fn two_ballots_have_as_many_states_as_tlc_finds() {
-    assert_eq!(count(2, 10_000), GraphSize { states: 3_921, depth: 17 });
+    let ballots = 2;
+    let max_states = 10_000;
+    assert_eq!(count(ballots, max_states), GraphSize { states: 3_921, depth: 17 });
 }

@@ -12,7 +12,8 @@ use paxos_sim::{
 };
 
 use crate::{
-    CasReplica, Epaxos, fast_quorums, is_full_run, scaled_seed_count, store_on_epaxos, store_on_log, store_on_registers,
+    CasReplica, EpaxosReplica, fast_quorums, is_full_run, scaled_seed_count, store_on_epaxos, store_on_log,
+    store_on_registers,
 };
 
 /// The kinds of events that a sweep must produce. If some kind never occurs, the sweep doesn't test it.
@@ -69,6 +70,7 @@ fn sweep_leaderless_log(system: &impl System<Process: Observed<Decree = Entry<St
     let counts = sweep(system, seed_count, ExpectedEvents::AtLeast(LEADERLESS_EVENTS), |run| {
         let values = run.world.history().learned().iter().map(|(_, value)| value);
         let mut commands: Vec<_> = values.filter(|value| **value != Entry::Noop).collect();
+
         commands.sort();
         let duplicate = commands.windows(2).find(|pair| pair[0] == pair[1]);
         assert_eq!(duplicate, None, "a command is chosen twice");
@@ -78,10 +80,9 @@ fn sweep_leaderless_log(system: &impl System<Process: Observed<Decree = Entry<St
 
 #[test]
 fn leaderless_logs_are_safe_and_recover() {
-    sweep_leaderless_log(
-        &simulated::without_leader(simulated::multi(3, paxos_instances::OfBasic::<String>::new)),
-        scaled_seed_count(150),
-    );
+    let basic = simulated::multi(3, paxos_instances::OfBasic::<String>::new);
+    sweep_leaderless_log(&simulated::without_leader(basic), scaled_seed_count(150));
+
     let fast = simulated::multi(3, paxos_instances::OfFast::<String>::new).with(fast_quorums());
     sweep_leaderless_log(&simulated::without_leader(fast), scaled_seed_count(150));
 }
@@ -91,6 +92,7 @@ fn cas_registers_are_safe_and_recover() {
     // For CASPaxos, `Kind::Installed` shows that a register was recreated after being garbage-collected.
     let forbidden = &[Kind::Replaced, Kind::Answered];
     let seed_count = if is_full_run() { 160 } else { 50 };
+
     let mut outcome_counts = [0; 2]; // calls with a known outcome, and calls with an unknown one
     sweep(&simulated::cas(3, CasReplica::new), seed_count, ExpectedEvents::AllExcept(forbidden), |run| {
         for call in run.load.history() {
@@ -135,10 +137,10 @@ fn the_store_on_a_leaderless_log_is_safe_and_recovers() {
 
     // With Fast Paxos, only about one run in thirty installs a snapshot, so that sweep needs more seeds.
     let expected = || ExpectedEvents::AtLeast(LEADERLESS_EVENTS);
-    for (_, tally) in [
-        sweep_store(&basic, scaled_seed_count(100), expected()),
-        sweep_store(&fast, scaled_seed_count(160), expected()),
-    ] {
+    let (_, basic_tally) = sweep_store(&basic, scaled_seed_count(100), expected());
+    let (_, fast_tally) = sweep_store(&fast, scaled_seed_count(160), expected());
+
+    for tally in [basic_tally, fast_tally] {
         assert!(tally.completed > 500 && tally.retries > 25, "{tally:?}");
     }
 }
@@ -173,7 +175,7 @@ fn the_store_on_registers_is_safe_and_recovers() {
 fn egalitarian_paxos_is_safe_and_recovers() {
     for (nodes, seed_count) in [(3, 120), (5, 80), (7, 24)] {
         let expected = ExpectedEvents::AtLeast(if nodes < 7 { LEADERLESS_EVENTS } else { &[] });
-        sweep(&simulated::epaxos(nodes, Epaxos::new), scaled_seed_count(seed_count), expected, |run| {
+        sweep(&simulated::epaxos(nodes, EpaxosReplica::new), scaled_seed_count(seed_count), expected, |run| {
             assert_eq!(run.load.undecided(), 0);
         });
     }
@@ -194,9 +196,10 @@ fn check_script_replay<S: System<Process: Scriptable>>(system: &S) {
         let run = simulate(system, seed, &mut ());
 
         let text = write_path(&header, "", new_world(), &run.path);
-        let replayed = Script::parse(&text).and_then(|script| script.replay_judged(new_world(), &[], &mut ()));
-        let replayed =
-            replayed.unwrap_or_else(|error| panic!("seed {seed}: {error}: {:?}", text.lines().nth(error.line - 1)));
+        let replay_result = Script::parse(&text).and_then(|script| script.replay_judged(new_world(), &[], &mut ()));
+        let replayed = replay_result
+            .unwrap_or_else(|error| panic!("seed {seed}: {error}: {:?}", text.lines().nth(error.line - 1)));
+
         assert!(replayed.world == run.world, "seed {seed}: the script is another run");
     }
 }
@@ -225,12 +228,15 @@ fn a_history_with_many_unknown_writes_can_be_checked() {
 /// nodes wait before starting their own elections. Unless each page restarts the election timers, no election ever
 /// finishes.
 ///
-/// The test uses the faults from seed 16,543. With those faults, about one seed in 2,000 produces such a run.
+/// With the faults that `fault_seed` selects, about one seed in 2,000 produces such a run.
 #[test]
 fn an_election_with_many_pages_of_promises_finishes() {
     let system = simulated::multi(3, paxos_multi::Replica::<String>::new);
-    let conditions = Conditions::swarm(16_543, NodeSet::first(3), &system.limits());
-    assert_eq!(simulate_under(&system, conditions, 5_288, &mut ()).violation, None);
+    let fault_seed = 16_543;
+    let run_seed = 5_288;
+    let conditions = Conditions::swarm(fault_seed, NodeSet::first(3), &system.limits());
+
+    assert_eq!(simulate_under(&system, conditions, run_seed, &mut ()).violation, None);
 }
 
 /// A seed must give the same run in every build and on every machine. If a fingerprint changes, then the protocol, the
@@ -261,20 +267,20 @@ fn shrinking_keeps_only_the_faults_that_a_failure_needs() {
 
     // A few runs need all their faults, so look for one that actually shrinks.
     let is_smaller = |seed, minimal: &Conditions| {
-        minimal.faults().len() < original_conditions(seed).faults().len()
-            && minimal.lasting < original_conditions(seed).lasting
+        let original = original_conditions(seed);
+        minimal.faults().len() < original.faults().len() && minimal.lasting < original.lasting
     };
     let (seed, violation, minimal) =
         shrunk_runs.find(|(seed, _, minimal)| is_smaller(*seed, minimal)).expect("one gets smaller");
 
-    assert!(violation_under(&minimal, seed).is_some_and(|actual| actual.is_like(&violation)));
+    let still_fails =
+        |conditions: &Conditions| violation_under(conditions, seed).is_some_and(|actual| actual.is_like(&violation));
+    assert!(still_fails(&minimal));
     for kind in minimal.faults() {
+        let other_kinds: Vec<_> = minimal.faults().into_iter().filter(|other| *other != kind).collect();
         let mut reduced = minimal.clone();
-        reduced.only(&minimal.faults().into_iter().filter(|other| *other != kind).collect::<Vec<_>>());
-        assert!(
-            !violation_under(&reduced, seed).is_some_and(|actual| actual.is_like(&violation)),
-            "{kind} is not needed"
-        );
+        reduced.only(&other_kinds);
+        assert!(!still_fails(&reduced), "{kind} is not needed");
     }
 
     // If the user interrupts the shrinking immediately, the conditions stay unchanged.

@@ -1,5 +1,5 @@
-//! Checks that the Paxos specification allows the traces of timed Multi-Paxos simulations. In these runs, a node can
-//! restart with promises and votes on its disk that it hadn't yet sent.
+//! Checks that the Paxos specification allows the *traces* (recorded events) of timed Multi-Paxos simulations. In these
+//! runs, a node can restart with promises and votes on its disk that it hadn't yet sent.
 
 use paxos_judge::{TraceVerdict, judge_trace};
 use paxos_models::simulated;

@@ -14,7 +14,10 @@ use rand::{RngExt, seq::IteratorRandom};
 use rand_chacha::ChaCha8Rng;
 
 use super::{DigitsV1, DigitsV2, UpgradableNode, VersionedService};
-use crate::{combination::rng_stream, simulated::LoadResults};
+use crate::{
+    combination::{RandomPart, rng_stream},
+    simulated::LoadResults,
+};
 
 /// Wraps the simulated cluster `S` to add this operator to its workload.
 pub(crate) struct WithUpgrades<S>(pub(crate) S);
@@ -25,7 +28,7 @@ impl<S: System<Process = UpgradableNode, Load = CustomLoad<DigitsV2>>> System fo
 
     fn load(&self, seed: u64) -> UpgradeLoad {
         let clients = self.0.load(seed);
-        let rng = rng_stream(seed, 5);
+        let rng = rng_stream(seed, RandomPart::UpgradeOperator);
         let programs = [Program::of::<DigitsV1>(), Program::of::<DigitsV2>()];
         UpgradeLoad {
             clients,
@@ -87,9 +90,9 @@ pub(crate) struct UpgradeLoad {
 }
 
 impl UpgradeLoad {
-    /// Builds the request that tells node `id` which version each member runs, which a real node would find out for
-    /// itself. Returns `None` if the node runs the old program, which would ignore the request, or has already switched
-    /// to version 2.
+    /// Builds a *survey*, the request that tells node `id` which version each member runs. A real node would find this
+    /// out for itself. Returns `None` if the node runs the old program, which would ignore the request, or has already
+    /// switched to version 2.
     fn survey_request(&mut self, id: NodeId, world: &World<UpgradableNode>) -> Option<(NodeId, Request)> {
         let VersionedService::V2(service) = &world.process(id).service else { return None };
         let members = service.replica().configuration().filter(|_| service.machine().state().version() == 1)?.nodes();
@@ -105,23 +108,25 @@ impl UpgradeLoad {
     /// Upgrades a random node or, occasionally, rolls one back. The node is restarted afterwards.
     fn replace_one_program(&mut self, world: &World<UpgradableNode>) {
         let nodes = world.setting().quorums.members();
+        // Once every node has the new program, the switch may happen at any time.
         self.can_roll_back &= nodes.iter().any(|node| !is_upgraded(node, world));
         let is_rollback = self.can_roll_back && self.rng.random_bool(0.2);
 
         // Only initial members are candidates. A spare node keeps the new program, because it may join after the
         // switch.
         let initial_members = world.history().first_members().map_or(nodes, |members| members.quorums.members());
-        self.pending_restart =
-            initial_members.iter().filter(|node| is_upgraded(*node, world) == is_rollback).choose(&mut self.rng);
+        let candidates = initial_members.iter().filter(|node| is_upgraded(*node, world) == is_rollback);
+        self.pending_restart = candidates.choose(&mut self.rng);
+
         if let Some(node) = self.pending_restart {
-            world.process(node).is_upgraded.0.set(!is_rollback);
+            world.process(node).install_program(!is_rollback);
             self.programs_replaced += 1;
         }
     }
 }
 
 fn is_upgraded(node: NodeId, world: &World<UpgradableNode>) -> bool {
-    world.process(node).is_upgraded.0.get()
+    world.process(node).is_upgrade_installed()
 }
 
 impl Load<UpgradableNode> for UpgradeLoad {
@@ -135,14 +140,15 @@ impl Load<UpgradableNode> for UpgradeLoad {
             self.replace_one_program(world);
         }
 
-        let next_call = self.clients.ask(now, world, requests);
+        let next_poll_at = self.clients.ask(now, world, requests);
 
         // Send a survey ahead of each command, so that its recipient knows which versions the members run.
         let commands =
             requests.iter().filter(|(_, request)| matches!(request, Request::Client { ask: Ask::Execute(_), .. }));
         let surveys: Vec<_> = commands.filter_map(|(leader, _)| self.survey_request(*leader, world)).collect();
         requests.splice(..0, surveys);
-        next_call
+
+        next_poll_at
     }
 
     fn restarts(&mut self) -> Option<NodeId> {
@@ -169,12 +175,14 @@ impl Load<UpgradableNode> for UpgradeLoad {
         Load::<UpgradableNode>::stopped(&self.clients)
     }
 
+    /// Also requires that some node, and all the running members that it knows of, have switched to version 2.
     fn has_recovered(&self, nodes: NodeSet, world: &World<UpgradableNode>) -> bool {
         let has_switched = |node| world.process(node).machine().version() == 2;
         let members_known_to =
             |node| world.process(node).replica().configuration().map_or(nodes, |configuration| configuration.nodes());
         let is_upgrade_complete =
             |node| has_switched(node) && members_known_to(node).intersection(nodes).iter().all(has_switched);
+
         self.clients.has_recovered(nodes, world) && nodes.iter().any(is_upgrade_complete)
     }
 

@@ -70,8 +70,7 @@ impl Observations {
         (self.revision() - rng.random_range(0..8)).max(1)
     }
 
-    /// Adds `amount` to the counter `name`. The name becomes a JSON key in a sweep's saved results, so it must not
-    /// change.
+    /// Adds `amount` to the counter `name`. The name becomes a JSON key in saved results, so it must not change.
     pub(super) fn add_to_tally(&mut self, name: &'static str, amount: usize) {
         *self.tally.entry(name).or_default() += amount as u64;
     }
@@ -81,14 +80,17 @@ impl Observations {
     pub(super) fn observe_node(&mut self, now: Duration, id: NodeId, member: &Member<impl Hosted>) {
         let machine = member.service().machine();
         let store = member.store();
-        let applied = machine.applied();
-        if self.last_compared.insert(id, applied) == Some(applied) {
+        let first_unapplied = machine.applied();
+        // Skip a node that hasn't applied anything since it was last compared.
+        if self.last_compared.insert(id, first_unapplied) == Some(first_unapplied) {
             return;
         }
 
-        if self.state_hashes.last_key_value().is_none_or(|(highest_slot, _)| *highest_slot < applied) {
+        let is_furthest_ahead = self.state_hashes.last_key_value().is_none_or(|(slot, _)| *slot < first_unapplied);
+        if is_furthest_ahead {
             let next_revision = self.revision() + 1;
             self.history.changes.extend(store.changes(next_revision).map(to_version));
+
             for (lease_id, lease) in &mut self.leases {
                 lease.ended_at = match store.lease(*lease_id) {
                     Some(_) => Some(Duration::MAX),
@@ -98,9 +100,11 @@ impl Observations {
         }
 
         let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(machine);
-        if *self.state_hashes.entry(applied).or_insert(hash) != hash {
+        if *self.state_hashes.entry(first_unapplied).or_insert(hash) != hash {
             self.divergence.get_or_insert_with(|| {
-                format!("state: after all slots below {applied}, {id}'s state differs from the one first seen there")
+                format!(
+                    "state: after all slots below {first_unapplied}, {id}'s state differs from the one first seen there"
+                )
             });
         }
     }
@@ -109,7 +113,8 @@ impl Observations {
     /// clock is at most a fifth too fast, which shortens a tick by at most a sixth.
     pub(super) fn on_tick(&mut self, now: Duration, id: NodeId) {
         let interval = self.last_ticks.insert(id, now).map_or(TICK, |previous| now.saturating_sub(previous));
-        self.max_tick_shortfall = self.max_tick_shortfall.max(TICK.saturating_sub(interval)).min(TICK / 6);
+        let shortfall = TICK.saturating_sub(interval);
+        self.max_tick_shortfall = self.max_tick_shortfall.max(shortfall).min(TICK / 6);
     }
 
     /// Records a compaction, lease grant or revocation when it is sent, because it may take effect even without a
@@ -128,6 +133,7 @@ impl Observations {
     pub(super) fn on_call_finished(&mut self, sent_at: Duration, call: &Call, response: Option<(Duration, &Reply)>) {
         let sent_nanos = sent_at.as_nanos() as u64;
         let received_nanos = response.map_or(0, |(received_at, _)| received_at.as_nanos() as u64);
+
         let result = response.map_or(Err(Error::TimedOut), |(_, reply)| decode::<Done>(reply));
         let (end, ok_reply) = match result {
             Ok(_) => (End::Returned(received_nanos), response.map(|(_, reply)| reply)),
@@ -138,32 +144,26 @@ impl Observations {
 
         match (call, ok_reply) {
             (Call::Put(_) | Call::Delete(_) | Call::Txn(_), _) => {
-                self.history.writes.push(Write {
-                    begin: sent_nanos,
-                    end,
-                    revision,
-                    changes: write_changes(call, ok_reply),
-                });
+                let changes = write_changes(call, ok_reply);
+                self.history.writes.push(Write { begin: sent_nanos, end, revision, changes });
+
                 if ok_reply.is_some() {
                     self.last_write_sent_at = self.last_write_sent_at.max(sent_at);
+                    self.add_to_tally("writes", 1);
+                } else {
+                    self.add_to_tally("writes refused or of unknown outcome", 1);
                 }
-                self.add_to_tally(
-                    if ok_reply.is_some() { "writes" } else { "writes refused or of unknown outcome" },
-                    1,
-                );
             }
             (Call::Range(range), Some(reply)) => {
-                let is_linearizable = range.revision == 0 && !range.serializable;
+                let RangeResponse { kvs, .. } = decode(reply).expect(REPLY_TYPE_MESSAGE);
+                let reads_latest = range.revision == 0;
+                let is_linearizable = reads_latest && !range.serializable;
+
                 self.history.reads.push(Read {
                     time: is_linearizable.then_some((sent_nanos, received_nanos)),
-                    revision: if range.revision == 0 { revision } else { range.revision },
+                    revision: if reads_latest { revision } else { range.revision },
                     keys: to_text(&range.key)..to_text(&range.range_end),
-                    found: decode::<RangeResponse>(reply)
-                        .expect(REPLY_TYPE_MESSAGE)
-                        .kvs
-                        .iter()
-                        .map(to_version)
-                        .collect(),
+                    found: kvs.iter().map(to_version).collect(),
                 });
                 self.add_to_tally("reads", 1);
             }
@@ -187,10 +187,13 @@ impl Observations {
         }
 
         // A fast clock is allowed to shorten a lease in proportion.
-        let min_lifetime =
-            Duration::from_secs(LEASE_TTL_SECS.into()).mul_f64(1.0 - self.max_tick_shortfall.div_duration_f64(TICK));
+        let shortfall_ratio = self.max_tick_shortfall.div_duration_f64(TICK);
+        let min_lifetime = Duration::from_secs(LEASE_TTL_SECS.into()).mul_f64(1.0 - shortfall_ratio);
         for (id, Lease { renewed_at, ended_at, is_revoked }) in &self.leases {
-            if let Some(ended_at) = ended_at.filter(|ended_at| !is_revoked && *ended_at < *renewed_at + min_lifetime) {
+            if let Some(ended_at) = ended_at
+                && !is_revoked
+                && *ended_at < *renewed_at + min_lifetime
+            {
                 return Err(format!(
                     "lease: {id} was renewed at {renewed_at:?} for {LEASE_TTL_SECS} s, but had already expired at \
                      {ended_at:?}"
@@ -220,22 +223,20 @@ fn write_changes(call: &Call, ok_reply: Option<&Reply>) -> Vec<(String, Option<S
         (Call::Txn(txn), Some(reply)) => {
             let TxnResponse { succeeded, responses, .. } = decode(reply).expect(REPLY_TYPE_MESSAGE);
             let branch = if succeeded { &txn.success } else { &txn.failure };
-            branch
-                .iter()
-                .zip(responses)
+            let outcomes = branch.iter().zip(responses);
+            outcomes
                 .flat_map(|(operation, result)| operation_changes(operation.request.as_ref(), result.response))
                 .collect()
         }
-        (Call::Txn(txn), None) => txn
-            .success
-            .iter()
-            .chain(&txn.failure)
-            .flat_map(|operation| operation_changes(operation.request.as_ref(), None))
-            .collect(),
+        (Call::Txn(txn), None) => {
+            let both_branches = txn.success.iter().chain(&txn.failure);
+            both_branches.flat_map(|operation| operation_changes(operation.request.as_ref(), None)).collect()
+        }
         _ => Vec::new(),
     }
 }
 
+/// Converts an etcd key-value pair to the form that the history checker uses.
 pub(super) fn to_version(kv: &KeyValue) -> Version {
     let key = to_text(&kv.key);
     let value = to_text(&kv.value);

@@ -22,7 +22,7 @@ use super::{
 /// The state of one watching client.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Watcher {
-    /// The index of the current watch in the history, or `None` if the client has to start a new watch.
+    /// The index of the current watch in the recorded history, or `None` if the client has to start a new watch.
     watch_index: Option<usize>,
     /// The stream that currently delivers the watch's events.
     stream: Option<StreamId>,
@@ -51,27 +51,15 @@ impl Watcher {
         rng: &mut ChaCha8Rng,
     ) -> Vec<(NodeId, Call)> {
         let mut calls = Vec::new();
-        let stream_call = |target: StreamId, kind: fn(Stream) -> Call, request: Option<Watch>| {
-            (target.node, kind(Stream { stream: target.number, request: Some(WatchRequest { request }) }))
+        let stream_call = |target: StreamId, make_call: fn(Stream) -> Call, request: Option<Watch>| {
+            (target.node, make_call(Stream { stream: target.number, request: Some(WatchRequest { request }) }))
         };
 
         // Occasionally abandon the watch, or only its stream.
         self.watch_index.take_if(|_| !faults_ended && rng.random_bool(0.02));
         let abandoned_stream = self.stream.take_if(|_| self.watch_index.is_none() || rng.random_bool(0.05));
 
-        // Start a new watch if there is none.
-        let index = *self.watch_index.get_or_insert_with(|| {
-            self.next_revision =
-                [0, observations.random_recent_revision(rng), observations.history.compacted][rng.random_range(0..3)];
-            let range_end = [KEYS[2], END_OF_KEYS][rng.random_range(0..2)];
-            let keys = KEYS[rng.random_range(0..2)].into()..range_end.into();
-            let start = self.next_revision;
-            let only_deletions = rng.random_bool(0.2);
-            let with_before = rng.random();
-            let watch = revisions::Watch { keys, start, only_deletions, with_before, ..Default::default() };
-            observations.history.watches.push(watch);
-            observations.history.watches.len() - 1
-        });
+        let index = self.watch_index.unwrap_or_else(|| self.start_watch(observations, rng));
 
         // Open a stream for the watch if there is none.
         let watch = &observations.history.watches[index];
@@ -92,6 +80,8 @@ impl Watcher {
         if let Some(old_stream) = abandoned_stream {
             calls.push(stream_call(old_stream, Call::Close, None));
         }
+
+        // Occasionally request a progress notification, and poll for events.
         if rng.random_bool(0.1) {
             calls.push(stream_call(stream, Call::Watch, Some(Watch::Progress(Empty {}))));
         }
@@ -99,7 +89,25 @@ impl Watcher {
             self.is_polling = true;
             calls.push(stream_call(stream, Call::Poll, None));
         }
+
         calls
+    }
+
+    /// Starts a watch with a random start revision, key range and options. Returns its index in the history.
+    fn start_watch(&mut self, observations: &mut Observations, rng: &mut ChaCha8Rng) -> usize {
+        let start_revisions = [0, observations.random_recent_revision(rng), observations.history.compacted];
+        let start = start_revisions[rng.random_range(0..3)];
+        let range_end = [KEYS[2], END_OF_KEYS][rng.random_range(0..2)];
+        let keys = KEYS[rng.random_range(0..2)].into()..range_end.into();
+        let only_deletions = rng.random_bool(0.2);
+        let with_before = rng.random();
+        let watch = revisions::Watch { keys, start, only_deletions, with_before, ..Default::default() };
+
+        let index = observations.history.watches.len();
+        observations.history.watches.push(watch);
+        self.watch_index = Some(index);
+        self.next_revision = start;
+        index
     }
 
     /// Records the watch responses that a poll has returned. They are ignored if the client has abandoned that stream.
@@ -119,10 +127,13 @@ impl Watcher {
                 self.watch_index = None;
                 return observations.add_to_tally("watches ended by a compaction", 1);
             }
+
             if !response.created {
-                let with_previous =
+                let to_versions =
                     |change: &Event| Some((to_version(change.kv.as_ref()?), change.prev_kv.as_ref().map(to_version)));
-                watch.responses.push((revision, response.events.iter().filter_map(with_previous).collect()));
+                let changes = response.events.iter().filter_map(to_versions).collect();
+                watch.responses.push((revision, changes));
+
                 self.next_revision = revision + 1;
                 observations.add_to_tally("events", response.events.len());
             } else if self.next_revision == 0 {
@@ -130,6 +141,7 @@ impl Watcher {
                 watch.start = revision + 1;
                 self.next_revision = revision + 1;
             } else if !watch.responses.is_empty() {
+                // The node has confirmed a new stream for a watch that had already received responses.
                 observations.add_to_tally("watches continued", 1);
             }
         }

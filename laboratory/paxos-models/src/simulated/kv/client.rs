@@ -7,10 +7,7 @@
 use std::time::Duration;
 
 use paxos_judge::{Action, Call, End};
-use paxos_kv::{
-    Ask, Command, Operation, Outcome, Reply, SessionId,
-    history::{self, operation},
-};
+use paxos_kv::{Ask, Command, Operation, Outcome, Reply, SessionId, history};
 use paxos_process::NodeId;
 
 /// A client's session and its current operation.
@@ -75,10 +72,11 @@ impl Client {
     }
 
     fn build_request(&self, session: SessionId, task: &Task) -> Ask {
-        let operation = match operation(&task.key, &task.action) {
+        let operation = match history::operation(&task.key, &task.action) {
             Operation::Read(query) if !task.through_log => return Ask::Read(query),
-            operation => operation,
+            logged_operation => logged_operation,
         };
+
         // The client executes one operation at a time, so it can acknowledge all earlier ones.
         Ask::Execute(Command::Do { session, sequence: self.sequence, acknowledged: self.sequence, operation })
     }
@@ -108,6 +106,7 @@ impl Client {
         // A node treats an expired session like one that was never opened. Sessions are numbered from 1, so session 0
         // can stand in for it.
         let session = if has_expired { SessionId(0) } else { session };
+
         if let Some(pending) = self.pending.take_if(|current| current.is_opening_session()) {
             self.session = Some(session);
             let request = self.build_request(session, &pending.task);
@@ -174,10 +173,11 @@ pub(super) const fn operation_number(token: u64) -> u64 {
 /// action.
 pub(super) fn with_result(action: &Action, reply: &Reply) -> Option<Action> {
     let mut completed = match reply {
-        Reply::Done(outcome) => history::answered(action, outcome),
-        Reply::Found(found) => history::answered(action, &Outcome::Found(found.clone())),
-        _ => None,
-    }?;
+        Reply::Done(outcome) => history::answered(action, outcome)?,
+        Reply::Found(found) => history::answered(action, &Outcome::Found(found.clone()))?,
+        _ => return None,
+    };
+
     if let Action::Append { before, .. } = &mut completed {
         // `None` means that the old value was empty or missing. No client writes an empty value, so it was missing.
         before.existed.get_or_insert(false);

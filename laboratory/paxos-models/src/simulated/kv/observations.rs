@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use paxos_judge::{Call, End, check_appends};
-use paxos_kv::{Batch, Command, Outcome, Reply, Written};
+use paxos_kv::{Batch, Command, Outcome, Reply, SessionId, Written};
 use paxos_messages::{Slot, multi::Entry};
 use paxos_process::{NodeId, NodeSet};
 
@@ -81,37 +81,37 @@ impl Observations {
     pub(super) fn check_response(&mut self, token: u64, reply: &Reply) {
         if let Reply::Done(Outcome::Wrote(written)) = reply {
             let operation = operation_number(token);
-            let first = *self.first_responses.entry(operation).or_insert(*written);
-            if first != *written {
+            let first_response = *self.first_responses.entry(operation).or_insert(*written);
+            if first_response != *written {
                 self.history.report_problem(format!(
-                    "operation {operation} got two different responses: {first:?} and {written:?}"
+                    "operation {operation} got two different responses: {first_response:?} and {written:?}"
                 ));
             }
         }
     }
 
     /// Checks that nodes that have applied the same slots have the same state.
-    pub(super) fn check_digest(&mut self, id: NodeId, applied: Slot, digest: u64) {
-        let (first_node, first_digest) = *self.digests.entry(applied).or_insert((id, digest));
+    pub(super) fn check_digest(&mut self, id: NodeId, first_unapplied: Slot, digest: u64) {
+        let (first_node, first_digest) = *self.digests.entry(first_unapplied).or_insert((id, digest));
         if first_digest != digest {
             self.history.report_problem(format!(
-                "{first_node} and {id} have applied all slots below {applied}, but their states differ"
+                "{first_node} and {id} have applied all slots below {first_unapplied}, but their states differ"
             ));
         }
     }
 
     /// Counts the duplicate commands in an entry that a node has applied. Only the first node to apply a slot is
     /// counted, because the invariants check that all nodes have the same entry there.
-    pub(super) fn on_applied(&mut self, slot: Slot, entry: &Entry<Batch>) {
-        if slot.0 < self.first_unapplied_slot {
+    pub(super) fn on_applied(&mut self, Slot(slot): Slot, entry: &Entry<Batch>) {
+        if slot < self.first_unapplied_slot {
             return;
         }
-        self.first_unapplied_slot = slot.0 + 1;
+        self.first_unapplied_slot = slot + 1;
 
         let Entry::Command(batch) = entry else { return };
         for command in batch.commands() {
-            if let Ok(Command::Do { session, sequence, .. }) = command {
-                let is_duplicate = !self.logged_commands.insert((session.0, sequence));
+            if let Ok(Command::Do { session: SessionId(session), sequence, .. }) = command {
+                let is_duplicate = !self.logged_commands.insert((session, sequence));
                 self.tally.duplicates += u64::from(is_duplicate);
             }
         }
