@@ -56,8 +56,8 @@ pub(crate) fn project_lab() -> &'static Lab {
     all_labs().iter().find(|lab| lab.is_project).expect("the project is a lab")
 }
 
-/// Assembles the lab that a starter file such as
-/// `laboratory/paxos-lab-log/labs/7-slots/starter.rs` belongs to. Returns `None` for any other embedded file.
+/// Assembles the lab that a starter file such as `laboratory/paxos-lab-log/labs/7-slots/starter.rs` belongs to.
+/// Returns `None` for any other embedded file.
 fn lab_from_starter(&(path, starter): &(&'static str, &'static str)) -> Option<Lab> {
     let folder = path.strip_suffix("/starter.rs")?;
     let (package, dir_name) = folder.split_once("/labs/")?;

@@ -84,7 +84,7 @@ pub(crate) fn run_cases(count: Count, results: &mut CaseResults) {
 
     for (length, mut rng) in SeededRng::for_lengths(80) {
         let node_count = 3 + rng.below(length.min(13)) as u8;
-        // The four fixed rounds collide if a rule keeps only 8, 16 or 32 bits of a round.
+        // Some of the four fixed rounds collide if a rule keeps only 8, 16 or 32 bits of a round.
         let rounds =
             if rng.below(4) == 0 { vec![1, 257, 65_537, (1 << 32) + 1] } else { (1..=length as u64 / 6).collect() };
 

@@ -1,5 +1,6 @@
 //! Renders a failing run for the student: as an annotated script, as diagrams, and as a script for the `paxos play`
-//! page. That page can't run the student's rule, so it uses a *mutant*, a version of the protocol with a known bug.
+//! page. That page can't run the student's rule, so it uses a *mutant* (a version of the protocol with a known bug), or
+//! the correct protocol if no mutant has the student's bug.
 
 use paxos_messages::{Observed as _, Vote};
 use paxos_process::NodeSet;

@@ -9,8 +9,9 @@ use crate::{
 const SCREEN_ROWS: usize = 60;
 /// The rows reserved for what `paxos lab` prints in addition to the verdict.
 const RESERVED_ROWS: usize = 12;
-/// The limits on the consequence, which can be of any length.
+/// How many lines of the consequence are shown. The consequence itself can be of any length.
 const MAX_CONSEQUENCE_LINES: usize = 4;
+/// How many screen rows each line of the consequence may fill.
 const MAX_ROWS_PER_LINE: usize = 5;
 
 impl Verdict {

@@ -107,6 +107,7 @@ fn promise_table(promises: &[Promise], slot_titles: &[String]) -> String {
 
 /// The probability that an `Accept` arrives in the Basic Paxos problem.
 const BASIC_DELIVERY_PERCENT: usize = 25;
+/// The probability that an `Accept` arrives in the Multi-Paxos problem.
 const LOG_DELIVERY_PERCENT: usize = 17;
 /// The number of slots shown in the Multi-Paxos problem.
 const SLOT_COUNT: usize = 5;

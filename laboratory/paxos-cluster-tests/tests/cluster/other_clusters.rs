@@ -184,8 +184,8 @@ fn nodes_restored_from_different_backups_report_it_and_lose_no_writes() {
     let backup_descriptions = ["early", "late"].map(|name| {
         machines.run_ok(&format!("kv put {name} 1"), 9);
         let backup_output = answered(&mut machines.command(&format!("backup {}", machines.path(name).display()), 9));
-        let description = &backup_output.split("Checksum: ").nth(1).unwrap()[..16];
-        format!("the backup {description}")
+        let checksum = &backup_output.split("Checksum: ").nth(1).unwrap()[..16];
+        format!("the backup {checksum}")
     });
 
     let peers = format!("1={},2={},3={}", machines.address(1), machines.address(2), machines.address(3));

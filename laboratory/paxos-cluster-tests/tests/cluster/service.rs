@@ -82,8 +82,8 @@ fn a_node_in_a_terminal_stops_on_sighup_unless_started_with_nohup() {
         let process_id = terminal.line().unwrap().trim().parse().unwrap();
         assert!(terminal.line().unwrap().contains("is ready"));
 
-        // The node ignores SIGHUP, as under `nohup`, so it keeps serving requests.
         if stop_signal == "TERM" {
+            // The node ignores SIGHUP, as under `nohup`, so it keeps serving requests.
             paxos_testbed::signal(process_id, "HUP");
             for _ in 0..10 {
                 answered(&mut cluster.kv_command("put colour blue"));

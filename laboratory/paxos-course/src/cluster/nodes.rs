@@ -88,8 +88,10 @@ impl Nodes {
     /// Kills a node without warning and waits for it to exit. Returns its process ID.
     pub(super) fn kill(&self, node: NodeId) -> anyhow::Result<u32> {
         self.check_health()?;
+
+        let mut running = lock(&self.running);
         // Dropping the process kills it.
-        let removed = lock(&self.running).remove(&node).context("cannot kill a node that isn't running")?;
+        let removed = running.remove(&node).context("cannot kill a node that isn't running")?;
         Ok(removed.process.id())
     }
 

@@ -21,7 +21,7 @@ impl Observed for Node {
                 Some(Fact::Proposed { slot, ballot, value: value.clone(), quorum })
             }
             LogMessage::Accepted { ballot, slot } if self.checkers_know_voters(slot) => {
-                // An incorrect rule may have voted below the stored vote's ballot.
+                // Even a correct lab 7 rule may vote in a lower ballot than that of the stored vote.
                 let stored_vote = self.log.votes.get(&slot).filter(|vote| vote.ballot == ballot);
                 let vote = stored_vote.or(self.late_vote.as_ref())?;
                 Some(Fact::Voted { slot, vote: vote.clone() })
