@@ -1,8 +1,8 @@
 //! Generates fuzzing inputs by randomly mutating existing ones. The same seed always produces the same inputs.
 //!
 //! The mutator makes only two assumptions about data formats: lengths and counters are little-endian integers, and data
-//! is a sequence of records that can be copied, moved or dropped. It often sets an integer to a boundary value, because
-//! that is where bugs are most likely.
+//! is a sequence of records that can be copied or dropped. It often sets an integer to a boundary value, because that
+//! is where bugs are most likely.
 
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;

@@ -85,7 +85,7 @@ where
         match happening {
             Happening::Delivered(packet) => self.draw_arrow(packet, P::phase(&packet.message), SOLID_ARROW, None),
             Happening::Dropped(packet) => {
-                self.draw_arrow(packet, P::phase(&packet.message), CROSSED_ARROW, Some("lost"))
+                self.draw_arrow(packet, P::phase(&packet.message), CROSSED_ARROW, Some("lost"));
             }
             Happening::Asked(node, request) => self.draw_note(node, &format!("request: {request}")),
             Happening::Fired(node, timer) => self.draw_note(node, &format!("{timer} timer fires")),

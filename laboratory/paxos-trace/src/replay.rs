@@ -185,7 +185,7 @@ struct Cluster<P: Scriptable> {
     lost_on_cut_links: Vec<Packet<P::Message>>,
     /// The message to be received next, if it is being duplicated so that a copy stays in flight.
     pending_duplicate: Option<Packet<P::Message>>,
-    /// In nanoseconds. `None` until an input has a timestamp.
+    /// The latest timestamp so far, in nanoseconds, or `None` if no input has had one.
     latest_timestamp: Option<u64>,
 }
 

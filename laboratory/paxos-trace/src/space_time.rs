@@ -82,8 +82,8 @@ impl<M: Ord> SpaceTime<M> {
     where
         M: Display,
     {
-        // Group the messages that are still in flight by link, leaving out routine heartbeats (those without an
-        // effect).
+        // Group the messages that are still in flight by link, leaving out routine heartbeats (those that don't start
+        // a new round) and their replies.
         let mut undelivered: Vec<(NodeId, NodeId, Vec<String>)> = Vec::new();
         for (Packet { from, to, message }, copies) in &self.in_flight {
             self.canvas.has_omitted_messages |= copies.iter().any(|copy| copy.is_routine);
@@ -93,7 +93,7 @@ impl<M: Ord> SpaceTime<M> {
 
             match undelivered.last_mut() {
                 Some((sender, recipient, texts)) if (*sender, *recipient) == (*from, *to) => {
-                    texts.push(message.to_string())
+                    texts.push(message.to_string());
                 }
                 _ => undelivered.push((*from, *to, vec![message.to_string()])),
             }

@@ -23,7 +23,7 @@ pub(super) fn fuzz(bytes: &[u8]) {
     let reversed_result = judge_within(&reversed_history, MAX_CHECKER_MEMORY_BYTES);
 
     match (forward_result, reversed_result) {
-        // The checker rejects an invalid history in either order, though not always with the same error.
+        // An invalid history is rejected in either order, but the errors can differ if several operations overlap.
         (Err(_), Err(_)) => {}
         (Ok(forward), Ok(reversed)) => {
             let forward_answer = is_linearizable(&forward);

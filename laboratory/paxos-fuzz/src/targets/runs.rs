@@ -3,7 +3,7 @@
 //!
 //! Properties of scripts:
 //!
-//! - A text is either parsed or rejected.
+//! - Any text that a user passes as a script is either parsed or rejected.
 //! - A parsed script can be replayed to its end, or up to the first impossible command.
 //! - A replay writes out the script with all its events. That text is also a script, and replaying it writes the same
 //!   text.

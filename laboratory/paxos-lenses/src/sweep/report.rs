@@ -77,8 +77,8 @@ pub(super) struct Broken {
     pub(super) script: Option<String>,
     /// The path of the client history, if the history shows the violation.
     pub(super) history: Option<String>,
-    /// The simulated operator's steps in the shrunk run. Only simulations of the host, the logic around a protocol in
-    /// complete nodes (`--protocol host`), have them.
+    /// The simulated operator's steps in the shrunk run. These exist only with `--protocol host`, which simulates the
+    /// *host* (the logic that surrounds the protocol in a complete node).
     #[serde(default)]
     pub(super) steps: Vec<String>,
 }
@@ -327,7 +327,7 @@ fn check_same_sweep(report: &Report, other: &Report) -> Result<(), String> {
         let [expected, actual] = [report.of, other.of].map(|(first, end)| format!("{first}..{end}"));
         return Err(format!(
             "cannot merge results from different seed ranges: {expected} and {actual}\n\
-                 help: give every part of a sweep the same --seeds, and split them with --shard"
+             help: give every part of a sweep the same --seeds, and split them with --shard"
         ));
     }
     if report.failing_ms != other.failing_ms {
@@ -347,7 +347,7 @@ fn check_same_sweep(report: &Report, other: &Report) -> Result<(), String> {
         let (first_seed, _) = report.of;
         return Err(format!(
             "cannot merge results in which seed {} produced different runs\n\
-                 note: the parts were probably run with different code, or only some of them with --trace",
+             note: the parts were probably run with different code, or only some of them with --trace",
             first_seed
         ));
     }

@@ -100,7 +100,7 @@ fn the_error_names_a_message_that_was_never_sent() {
     assert!(error.contains("each comes from a different node"), "{error}");
 }
 
-/// When n1 is killed, after it has opened a ballot, synced its disk and promised that ballot.
+/// The moment at which n1 is killed. By then, it has opened a ballot, synced its disk and promised that ballot.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Kill {
     /// Before it syncs the promise.

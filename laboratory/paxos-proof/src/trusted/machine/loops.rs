@@ -119,8 +119,8 @@ impl<'a> Machine<'a> {
         self.run_over_rows(&current_table(self)?.within(range)?, scope, line, &|machine, row| visit(machine, row.key))
     }
 
-    /// Runs a loop over a table's rows. Unless the invariant uses `done_keys`, each iteration takes an arbitrary item
-    /// and the loop can exit after any iteration. The real execution is one of these possibilities.
+    /// Runs a loop over a table's rows. Unless the invariant uses `done`, each iteration takes an arbitrary item and
+    /// the loop can exit after any iteration. The real execution is one of these possibilities.
     fn run_over_rows(&mut self, items: &Table, scope: &Scope, line: &Line, body: LoopBody<'_, Row>) -> Outcome<Value> {
         let keys_where = |predicate: &dyn Fn(&Value) -> Outcome<Term>| {
             let rows = items.filter(|row| predicate(&row.key))?;

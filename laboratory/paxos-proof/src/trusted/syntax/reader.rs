@@ -309,6 +309,6 @@ fn has_let(condition: &syn::Expr) -> bool {
     }
 }
 
-/// The only node ID and ballot that the code may construct, since the proof can't see inside these types. Each has its
-/// own library rule.
+/// The lowest node ID and ballot, which the code constructs even in proofs that can't see inside these types. Each is
+/// read as a constant with its own library rule.
 const CONSTANT_EXPRESSIONS: &[&str] = &["NodeId(0)", "Ballot{round:0,node:NodeId(0)}"];

@@ -28,8 +28,8 @@ pub(super) fn add_last_argument(machine: &mut Machine<'_>, call: &Call<'_>, kind
     add_effect(machine, call, kind, value)
 }
 
-/// Models `Effects::new_effects`. The interpreter has only one list of effects, so the code may create one only where
-/// the driver hasn't passed one in.
+/// Models `Effects::new`. The interpreter has only one list of effects, so the code may create one only where the
+/// driver hasn't passed one in.
 fn new_effects(machine: &mut Machine<'_>, _: &Call<'_>) -> Outcome<Value> {
     if machine.environment.allows_new_effects() {
         return Ok(Value::Handle("Effects", [].into()));
