@@ -370,7 +370,7 @@ impl Narrator {
             self.reasons.extend(self.explain_learning(node, slot, value, voters));
         }
 
-        // A node that executes commands itself under a broken rule may not skip duplicates.
+        // If a rule is broken, a node that executes commands itself might fail to skip a duplicate.
         if self.is_correct || !self.nodes_execute {
             self.reasons.extend(self.application.explain_skip(node, slot, value));
         }

@@ -32,7 +32,7 @@ use losing_votes::LosingVotes;
 pub trait Decree: Value + Display + Send + 'static {}
 impl<V: Value + Display + Send + 'static> Decree for V {}
 
-/// A value proposed for a slot in a ballot.
+/// A value proposed for a slot in a ballot. Range queries rely on the ordering by slot first and then by ballot.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Proposal<V> {
     pub(crate) slot: Slot,
@@ -40,11 +40,11 @@ pub(crate) struct Proposal<V> {
     pub(crate) value: V,
 }
 
-/// A proposal and its voters.
+/// A proposal and its voters. The proposal is chosen, unless it comes from [`Observer::newest_vote`].
 pub(crate) struct Decision<'a, V> {
     pub(crate) proposal: &'a Proposal<V>,
     pub(crate) voters: NodeSet,
-    /// The position of the command that made the proposal chosen or, for [`Observer::newest_vote`], of the last vote.
+    /// The position of the command that made the proposal chosen or, for the newest vote, that cast the vote.
     pub(crate) position: usize,
 }
 

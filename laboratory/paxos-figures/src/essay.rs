@@ -76,7 +76,7 @@ fn generate_files(edition: Edition, chapter: &str, strings: &StringTable) -> Res
     let mut files = Vec::new();
     let mut page = Page::new(strings);
 
-    // Builds the runs behind a picture for the page, and saves the last one as the book's static picture.
+    // Builds the runs behind a picture for the page, and saves the last one as the (English) book's static picture.
     let mut play_figure = |figure: &chapter::Figure| {
         let runs = runs::runs_for_picture(&figure.name, strings)
             .ok_or_else(|| format!("the picture {} has no run", figure.name))?;

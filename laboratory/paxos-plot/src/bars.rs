@@ -118,6 +118,7 @@ fn describe_bar(bar: &Bar) -> String {
 }
 
 impl Block {
+    /// Returns the block's height, which must match the space that [`Column::draw`] uses for it.
     fn height(&self) -> f64 {
         let heading_padding = PADDING_ABOVE_HEADING + PADDING_BELOW_HEADING;
         let heading_height = self.heading_lines.len() as f64 * SMALL_FONT * LINE_SPACING + heading_padding;

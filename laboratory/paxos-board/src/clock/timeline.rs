@@ -362,6 +362,7 @@ impl Timeline {
         self.outages.back_mut().filter(|outage| outage.ended.is_none())
     }
 
+    /// Starts an outage at `start_time`, unless one is already ongoing.
     fn start_outage(&mut self, start_time: u32) {
         if self.ongoing_outage().is_none() {
             self.needless_before_outage = self.needless_count;

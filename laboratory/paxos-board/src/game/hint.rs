@@ -182,8 +182,8 @@ impl<V: Decree> Game<V> {
         )
     }
 
-    /// Suggests how a student can try to replace the `chosen_value` value: have a node that doesn't know the result
-    /// propose a different one.
+    /// Suggests how a student can try to replace `chosen_value`: have a node that doesn't know the result propose a
+    /// different value.
     fn suggest_experiment(&self, chosen_value: &str) -> String {
         let knows_result = |node: &NodeId| self.cluster.is_up(*node) && !self.observer.nodes[node].learned.is_empty();
         let candidates = self

@@ -235,8 +235,8 @@ impl DecisionGame {
         events
     }
 
-    /// Credits the rule that blocked the attack in `last_move`, if any. If n2's reply came from its disk, that is rule
-    /// 7.
+    /// Credits the rule that blocked the attack in `last_move`, if any. If the outcome depended on what n2 remembered
+    /// only from its disk, rule 7 gets the credit.
     fn update_defending_rule(&mut self, last_move: Move, events: &[Event]) {
         let Some(rule) = events.iter().find_map(|event| self.responsible_rule(*event)) else { return };
 

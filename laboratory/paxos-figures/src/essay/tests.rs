@@ -2,8 +2,8 @@
 //! complete, and that the generated files in `docs` are up to date.
 //!
 //! Tasks (which the reader plays) and scripts (which the reader watches) are looked up by the names of their pictures
-//! in `runs.rs`. For example, `"3"` is the task of breaking scene 3's design, and `"rule-2"` tests the *repair*, which
-//! adds rule 2.
+//! in `runs.rs`. For example, `"3"` is the task of breaking scene 3's design, and `"rule-2"` is the task that follows
+//! its *repair*, the addition of rule 2.
 
 mod conformance;
 mod pictures;
