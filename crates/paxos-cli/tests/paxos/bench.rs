@@ -7,7 +7,7 @@ use paxos_bench::{
     Arrivals, Fault, MILLISECOND, Outcome, Processes, Setting, Storage, Traffic, Workload, contender, contenders,
 };
 
-use crate::support::processes_of;
+use crate::support::processes_mentioning;
 
 /// Benchmarks the contender called `name`, and asserts that the run was correct and cleaned up after itself.
 fn run_and_verify(directory: &Path, name: &str, setting: &Setting) -> Outcome {
@@ -22,7 +22,7 @@ fn run_and_verify(directory: &Path, name: &str, setting: &Setting) -> Outcome {
     assert!(name == "epaxos" || digests_match == has_log.then_some(true), "{name}: only logs have a common prefix");
 
     assert_eq!(fs::read_dir(directory).expect("it is there").count(), 0, "{name}: a file is left");
-    assert_eq!(processes_of(directory), Vec::<String>::new(), "{name}");
+    assert_eq!(processes_mentioning(directory), Vec::<String>::new(), "{name}");
     outcome
 }
 

@@ -4,7 +4,7 @@
 
 use std::{fs, path::Path};
 
-use crate::local::transcript::follow;
+use crate::local::transcript::run_transcript;
 use crate::support::{paxos, run, succeeds};
 
 const STORED_FILES_PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stored/v1/");
@@ -122,5 +122,5 @@ fn a_file_gives_the_same_result_however_it_is_saved() {
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn a_diagram_too_long_for_mermaid_causes_a_warning() {
-    follow("mermaid");
+    run_transcript("mermaid");
 }

@@ -1,14 +1,14 @@
 //! Tests the laboratory commands, such as `check`, `sim`, `sweep` and `mutants`. Their exit codes report the verdict.
 //! Also checks the commands' help texts, and the scripts and diagrams in the book.
 //!
-//! Many tests only call [`follow`], which runs the commands in a file in `tests/transcripts` and checks their results.
-//! A *script* is a run written down as text, and a *mutant* is a protocol with a deliberate bug.
+//! Many tests only call [`run_transcript`], which runs the commands in a file in `tests/transcripts` and checks their
+//! results. A *script* is a run written down as text, and a *mutant* is a protocol with a deliberate bug.
 
 use std::{fs, path::PathBuf, process::Stdio};
 
 use serde_json::Value as Json;
 
-use crate::local::transcript::{follow, follow_in};
+use crate::local::transcript::{run_transcript, run_transcript_in};
 use crate::support::{paxos, run};
 
 /// Runs `paxos`, asserts that it exits with `expected_code`, and returns its stdout followed by its stderr.
@@ -40,13 +40,13 @@ fn the_sample_script_in_the_help_runs() {
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn searches_report_their_verdicts() {
-    follow("check");
+    run_transcript("check");
 }
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn script_and_mutant_commands_report_their_results() {
-    follow("scripts");
+    run_transcript("scripts");
 
     // The unit tests must catch ("kill") every mutant, and must pass for the correct ("reference") code.
     let unit_results = run_json(0, "mutants --layer unit --json");
@@ -186,43 +186,43 @@ fn the_books_run_diagrams_are_up_to_date() {
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn fuzzing_passes_and_its_failures_are_reproducible() {
-    follow("fuzz");
+    run_transcript("fuzz");
 }
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn a_recorded_run_can_be_replayed_and_converted() {
     for sim_arguments in ["basic --seed 7", "multi --seed 3"] {
-        follow_in(tempfile::tempdir().unwrap().path(), "conversions", &[("SIM", sim_arguments)]);
+        run_transcript_in(tempfile::tempdir().unwrap().path(), "conversions", &[("SIM", sim_arguments)]);
     }
 }
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn invalid_files_are_usage_errors_that_name_the_line() {
-    follow("invalid_files");
+    run_transcript("invalid_files");
 }
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn simulations_are_checked_and_report_their_verdicts() {
-    follow("sim");
+    run_transcript("sim");
 }
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn the_parts_of_a_sweep_can_be_merged() {
-    follow("sweep");
+    run_transcript("sweep");
 }
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn sweep_results_do_not_depend_on_the_thread_count() {
-    follow("threads");
+    run_transcript("threads");
 }
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn a_report_can_be_regenerated_from_its_data() {
-    follow("report");
+    run_transcript("report");
 }

@@ -12,7 +12,7 @@ use std::{
 
 use serde_json::{Value, json};
 
-use crate::support::{Guard, ends_with, eventually, nothing_is_left, paxos, processes_of, run};
+use crate::support::{Guard, assert_exit, assert_no_leftovers, eventually, paxos, processes_mentioning, run};
 
 /// Sends the requests in `maelstrom.txt` to a single-node cluster and compares the responses with those in the file.
 #[test]
@@ -105,11 +105,11 @@ fn the_driver_detects_a_broken_rule() {
     let verdict = last_run["verdict"].as_str().expect("a text");
     let is_history_linearizable = verdict.starts_with("linearizable") && verdict.contains("is not a valid response to");
     let expected_code = i32::from(!is_history_linearizable);
-    ends_with(paxos("judge").arg(&history_path), expected_code, &[]);
+    assert_exit(paxos("judge").arg(&history_path), expected_code, &[]);
     fs::remove_dir_all(kept_directory).expect("it was kept");
 
     // A mutant of a different protocol is a usage error.
-    ends_with(&mut paxos("maelstrom --drive --mutant M3"), 2, &["M3 is a mutant of basic"]);
+    assert_exit(&mut paxos("maelstrom --drive --mutant M3"), 2, &["M3 is a mutant of basic"]);
 }
 
 /// Pressing Ctrl-C in a terminal signals the whole process group. The driver must then stop its nodes and check the
@@ -129,7 +129,7 @@ fn an_interrupted_driver_stops_its_nodes_and_checks_its_history() {
     let has_started =
         |run_directory: &PathBuf| run_directory.join("n2.log").exists() && run_directory.join("n2").exists();
     eventually("all nodes have started, and one has a data directory", || run_directories().iter().any(has_started));
-    assert!(!Path::new("/proc/self").exists() || !processes_of(directory.path()).is_empty(), "its nodes run");
+    assert!(!Path::new("/proc/self").exists() || !processes_mentioning(directory.path()).is_empty(), "its nodes run");
 
     let kill_status = Command::new("kill").args(["-INT", "--", &format!("-{}", driver.id())]).status().unwrap();
     assert!(kill_status.success());
@@ -138,5 +138,5 @@ fn an_interrupted_driver_stops_its_nodes_and_checks_its_history() {
     let stdout = String::from_utf8_lossy(&output.stdout);
     assert_eq!(output.status.code(), Some(3), "{stdout}\n{}", String::from_utf8_lossy(&output.stderr));
     assert!(stdout.contains("stopped early: linearizable") && !stdout.contains("exited unexpectedly"), "{stdout}");
-    nothing_is_left(directory.path());
+    assert_no_leftovers(directory.path());
 }

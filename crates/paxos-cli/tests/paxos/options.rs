@@ -7,8 +7,8 @@ use clap::{Arg, ArgMatches, Command, error::ErrorKind};
 use paxos_quick::Laboratory;
 
 use crate::{
-    local::transcript::follow_in,
-    support::{Guard, answered, paxos, succeeds},
+    local::transcript::run_transcript_in,
+    support::{Guard, paxos, succeeds, succeeds_with_retries},
 };
 
 mod values;
@@ -138,8 +138,8 @@ fn clients_find_a_cluster_without_options() {
     cluster.line().unwrap();
 
     // Wait until the cluster responds, and then run the commands in `tests/transcripts/default_cluster.txt`.
-    answered(paxos("kv put colour blue").current_dir(&directory));
-    follow_in(directory.path(), "default_cluster", &[]);
+    succeeds_with_retries(paxos("kv put colour blue").current_dir(&directory));
+    run_transcript_in(directory.path(), "default_cluster", &[]);
 
     cluster.signal("TERM");
     assert_eq!(cluster.exit_code(), Some(0));

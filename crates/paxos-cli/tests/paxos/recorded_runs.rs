@@ -5,7 +5,7 @@ use std::fs;
 
 use crate::{
     local::Local,
-    support::{ends_with, paxos, succeeds},
+    support::{assert_exit, paxos, succeeds},
 };
 
 /// Records a run in which all three nodes are killed, and checks that the simulator can replay it. Only the Multi-Paxos
@@ -20,24 +20,24 @@ fn recorded_runs_can_be_replayed_and_checked() {
         ("fast", "kv-fast", "s0 Accept"),
     ] {
         let mut cluster = Local::start_with(&format!("--protocol {protocol}"));
-        assert_eq!(cluster.ok("put colour blue --deadline 20s"), "done");
+        assert_eq!(cluster.kv_succeeds("put colour blue --deadline 20s"), "done");
         cluster.kill_all();
-        assert_eq!(cluster.ok("append colour ish --deadline 20s"), "7 bytes now");
+        assert_eq!(cluster.kv_succeeds("append colour ish --deadline 20s"), "7 bytes now");
         cluster.stop();
 
         // `tests/transcripts/recorded.txt` converts the recordings to a script and replays it.
-        cluster.follow("recorded", &[("WORLD", simulated_protocol), ("WORD", expected_message)]);
+        cluster.run_transcript("recorded", &[("WORLD", simulated_protocol), ("WORD", expected_message)]);
 
         let mut export_to_tla = paxos("trace --format tla runs/n1.run runs/n2.run runs/n3.run");
         let trace_path = cluster.path().join("trace");
         export_to_tla.current_dir(cluster.path());
         if protocol == "multi" {
-            let trace = ends_with(&mut export_to_tla, 0, &["held: every invariant"]);
+            let trace = assert_exit(&mut export_to_tla, 0, &["held: every invariant"]);
             fs::write(&trace_path, trace).unwrap();
             assert!(succeeds(paxos("judge").arg(&trace_path)).starts_with("allowed: "));
         } else {
             // For the other protocols, the export is a usage error (exit code 2).
-            ends_with(&mut export_to_tla, 2, &["does not allow every run of Raft"]);
+            assert_exit(&mut export_to_tla, 2, &["does not allow every run of Raft"]);
         }
     }
 }

@@ -6,7 +6,7 @@ use std::{fs, path::Path};
 
 use paxos_testbed::reserve_address;
 
-use crate::local::{Local, transcript::follow_in};
+use crate::local::{Local, transcript::run_transcript_in};
 
 const STORED_FILES_PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stored");
 
@@ -46,9 +46,9 @@ fn a_stored_cluster_still_has_all_its_keys() {
         for protocol in protocols {
             let mut cluster = Local::not_started();
             copy_cluster(&Path::new(STORED_FILES_PATH).join(version).join(protocol), &cluster.directory());
-            cluster.start_again();
+            cluster.restart();
             println!("{version}: {protocol}");
-            cluster.follow("stored_cluster", &[]);
+            cluster.run_transcript("stored_cluster", &[]);
         }
     }
 }
@@ -56,5 +56,5 @@ fn a_stored_cluster_still_has_all_its_keys() {
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn stored_runs_traces_and_histories_can_be_read() {
-    follow_in(tempfile::tempdir().unwrap().path(), "stored", &[("STORED", &format!("{STORED_FILES_PATH}/v1"))]);
+    run_transcript_in(tempfile::tempdir().unwrap().path(), "stored", &[("STORED", &format!("{STORED_FILES_PATH}/v1"))]);
 }

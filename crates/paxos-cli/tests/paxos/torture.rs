@@ -1,12 +1,12 @@
 //! Tests `paxos torture`, which injects real faults into real processes, and `paxos corrupt`, which damages a node's
 //! files. The runs are short and use fixed seeds. The verdict "held" means that no guarantee was violated.
 //!
-//! [`follow`] runs the commands in a file in `tests/transcripts` and checks their results.
+//! [`run_transcript`] runs the commands in a file in `tests/transcripts` and checks their results.
 
 use std::{fs, path::Path, process::Command};
 
-use crate::local::transcript::follow;
-use crate::support::{Guard, json_of, nothing_is_left, paxos, succeeds};
+use crate::local::transcript::run_transcript;
+use crate::support::{Guard, assert_no_leftovers, paxos, run_json, succeeds};
 
 /// Builds a `paxos torture` command that creates its temporary directories in `directory`.
 fn torture_command(directory: &Path, arguments: &str) -> Command {
@@ -23,7 +23,7 @@ fn the_store_loses_nothing_under_all_faults() {
     let arguments = format!("--nodes 3 --seconds 5 --seed 1 --json --faults {faults} --history");
     let history_path = directory.path().join("h.ndjson");
 
-    let report = json_of(torture_command(directory.path(), &arguments).arg(&history_path));
+    let report = run_json(torture_command(directory.path(), &arguments).arg(&history_path));
     assert_eq!(report["verdict"], "held");
     assert!(report["acknowledged_writes"].as_u64().unwrap() > 0, "{report}");
     assert!(
@@ -34,7 +34,7 @@ fn the_store_loses_nothing_under_all_faults() {
 
     assert!(succeeds(paxos("kv judge").arg(&history_path)).starts_with("linearizable"));
     fs::remove_file(history_path).unwrap();
-    nothing_is_left(directory.path());
+    assert_no_leftovers(directory.path());
 }
 
 #[test]
@@ -43,7 +43,7 @@ fn the_seed_chooses_the_features_that_are_not_specified() {
     let directory = tempfile::tempdir().unwrap();
     let arguments = "--nodes 3 --seconds 4 --seed 2 --json --faults stall,wipe,copy --leases --snapshots=false";
 
-    let report = json_of(&mut torture_command(directory.path(), arguments));
+    let report = run_json(&mut torture_command(directory.path(), arguments));
     assert_eq!(report["verdict"], "held");
     // The options fix the first two features, and the seed picks `joined`, in which the clients share a connection.
     let features = ["leases", "snapshots", "joined"].map(|feature| report["combination"][feature].as_bool());
@@ -54,7 +54,7 @@ fn the_seed_chooses_the_features_that_are_not_specified() {
         repeat_command.ends_with("--seed 2 --faults stall,wipe,copy --leases=true --snapshots=false"),
         "{repeat_command}"
     );
-    nothing_is_left(directory.path());
+    assert_no_leftovers(directory.path());
 }
 
 /// The fault can only be injected while the cluster is stable. That may never happen on a slow machine, so the test
@@ -64,7 +64,7 @@ fn a_leader_restarted_from_an_old_copy_of_its_data_stops() {
     let directory = tempfile::tempdir().unwrap();
     assert!((1..=10).any(|seed| {
         let arguments = format!("--nodes 3 --seconds 3 --seed {seed} --json --faults copy --snapshots=false");
-        let report = json_of(&mut torture_command(directory.path(), &arguments));
+        let report = run_json(&mut torture_command(directory.path(), &arguments));
         assert_eq!(report["verdict"], "held");
         report["counts"]["old copy"].is_u64() && report.to_string().contains("direct read")
     }));
@@ -73,19 +73,19 @@ fn a_leader_restarted_from_an_old_copy_of_its_data_stops() {
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn recorded_runs_of_killed_nodes_are_complete() {
-    follow("torture_recorded");
+    run_transcript("torture_recorded");
 }
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn logs_are_never_damaged_when_testing_raft() {
-    follow("torture_raft");
+    run_transcript("torture_raft");
 }
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn missing_syncs_are_detected() {
-    follow("torture_lie");
+    run_transcript("torture_lie");
 }
 
 #[test]
@@ -106,12 +106,12 @@ fn an_interrupted_run_is_still_checked() {
     assert_eq!(torture.exit_code(), Some(0), "{lines:?}");
     let output = lines.join("\n");
     assert!(output.contains("Verdict: held") && output.contains("Interrupted"), "{output}");
-    nothing_is_left(directory.path());
+    assert_no_leftovers(directory.path());
 }
 
 #[test]
 fn a_damaged_store_returns_all_records_or_is_rejected() {
-    let report = json_of(&mut paxos("corrupt --every 7 --json"));
+    let report = run_json(&mut paxos("corrupt --every 7 --json"));
     assert_eq!(report["verdict"], "held");
 
     // After each kind of damage, the store either recovers the `exact` records, or fails with an error that names the

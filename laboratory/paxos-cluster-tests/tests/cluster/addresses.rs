@@ -8,7 +8,7 @@ use paxos_process::NodeId;
 use paxos_testbed::{Logs, poll, reserve_addresses};
 use tempfile::TempDir;
 
-use crate::support::{EXIT_NEGATIVE, Guard, ends_with, eventually, paxos, run, run_with_retries};
+use crate::support::{EXIT_NEGATIVE, Guard, assert_exit, eventually, paxos, run, run_with_retries};
 
 /// Nine numbered "machines" on the loopback interface, each with its own address and data directory.
 ///
@@ -129,9 +129,9 @@ fn a_mistyped_address_gets_no_vote_and_a_dead_node_is_replaced_only_once() {
 
         // An address that already belongs to a member is rejected.
         let mut replace = machines.command(&format!("members replace 3 4={}", machines.address(3)), 1);
-        ends_with(&mut replace, EXIT_NEGATIVE, &["another port", "members remove 3"]);
+        assert_exit(&mut replace, EXIT_NEGATIVE, &["another port", "members remove 3"]);
         let mut move_n3 = machines.command(&format!("members move 3={}", machines.address(2)), 1);
-        ends_with(&mut move_n3, EXIT_NEGATIVE, &["n2 already has the address"]);
+        assert_exit(&mut move_n3, EXIT_NEGATIVE, &["n2 already has the address"]);
 
         machines.run_ok(&format!("members add --learner 5={}", machines.address(5)), 1);
 
@@ -147,7 +147,11 @@ fn a_mistyped_address_gets_no_vote_and_a_dead_node_is_replaced_only_once() {
         for _ in 0..2 {
             machines.run_ok(&format!("members replace 3 4={}", machines.address(4)), 1);
         }
-        ends_with(&mut machines.command("members replace 3 5", 1), EXIT_NEGATIVE, &["already replaced or removed n3"]);
+        assert_exit(
+            &mut machines.command("members replace 3 5", 1),
+            EXIT_NEGATIVE,
+            &["already replaced or removed n3"],
+        );
         machines.follow_advice("members replace 3 5", 1, "members remove 5");
 
         machines.run_ok("kv transfer 4", 1);
@@ -286,7 +290,7 @@ fn a_client_avoids_another_cluster_at_the_address_of_a_dead_member() {
     });
 
     let move_to_alias = format!("members move 3=localhost:{}", machines.address(3).port());
-    ends_with(&mut machines.command(&move_to_alias, 3), EXIT_NEGATIVE, &["first restart it with 3=localhost"]);
+    assert_exit(&mut machines.command(&move_to_alias, 3), EXIT_NEGATIVE, &["first restart it with 3=localhost"]);
 
     eventually("no node leads", || {
         let (code, ..) = run(&mut machines.command("members", 1));

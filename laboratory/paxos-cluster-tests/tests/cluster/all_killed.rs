@@ -6,16 +6,16 @@ use std::fs;
 
 use crate::{
     local::Local,
-    support::{EXIT_FAILURE, EXIT_USAGE, ends_with, eventually, paxos, processes_of},
+    support::{EXIT_FAILURE, EXIT_USAGE, assert_exit, eventually, paxos, processes_mentioning},
 };
 
 fn assert_survives_kill_and_restart(protocol: &str) {
     let mut cluster = Local::start_with(&format!("--protocol {protocol}"));
-    assert_eq!(cluster.ok("put colour blue"), "done");
+    assert_eq!(cluster.kv_succeeds("put colour blue"), "done");
 
     let config_path = cluster.directory().join("cluster.toml");
     let original_config = fs::read_to_string(&config_path).unwrap();
-    ends_with(
+    assert_exit(
         paxos("cluster --data").arg(cluster.directory()),
         EXIT_FAILURE,
         &["another program is already running the cluster"],
@@ -23,31 +23,31 @@ fn assert_survives_kill_and_restart(protocol: &str) {
 
     let has_leader = ["multi", "raft"].contains(&protocol);
     if has_leader {
-        assert_eq!(cluster.ok("transfer 2 --deadline 20s"), "n2 leads");
+        assert_eq!(cluster.kv_succeeds("transfer 2 --deadline 20s"), "n2 leads");
     } else {
         cluster.wait_for_status(0, "This store has no leader: every node serves clients.");
         eventually("n1 reports that it does not lead", || {
             let status = cluster.status();
             status["leader"].is_null() && status["nodes"][0]["leads"] == false
         });
-        ends_with(&mut cluster.kv_command("transfer 2"), EXIT_USAGE, &["no leader"]);
+        assert_exit(&mut cluster.kv_command("transfer 2"), EXIT_USAGE, &["no leader"]);
     }
 
     cluster.kill_all();
-    assert_eq!(cluster.ok("get colour --deadline 20s"), "blue");
+    assert_eq!(cluster.kv_succeeds("get colour --deadline 20s"), "blue");
 
     cluster.signal_node("n1", "TERM");
     // If n1 was the leader, the other nodes must elect a new one first. With a leaderless protocol, they accept
     // commands immediately.
-    assert_eq!(cluster.ok("append colour ish --deadline 20s"), "7 bytes now");
+    assert_eq!(cluster.kv_succeeds("append colour ish --deadline 20s"), "7 bytes now");
 
     cluster.stop();
-    assert_eq!(processes_of(cluster.path()), Vec::<String>::new());
+    assert_eq!(processes_mentioning(cluster.path()), Vec::<String>::new());
 
     // No options are needed for the restart, because the directory stores the members, their addresses and the
     // protocol.
-    cluster.start_again();
-    assert_eq!(cluster.ok("get colour --deadline 20s"), "blueish");
+    cluster.restart();
+    assert_eq!(cluster.kv_succeeds("get colour --deadline 20s"), "blueish");
     cluster.wait_for_convergence();
     assert_eq!(fs::read_to_string(&config_path).unwrap(), original_config);
     cluster.stop();
@@ -57,7 +57,7 @@ fn assert_survives_kill_and_restart(protocol: &str) {
     let members_error =
         if has_leader { "members` while the cluster is running" } else { "doesn't support membership changes" };
     for (option, reason) in [("--protocol cas", protocol_error.as_str()), ("--nodes 5", members_error)] {
-        ends_with(paxos(&format!("cluster {option} --data")).arg(cluster.directory()), EXIT_USAGE, &[reason]);
+        assert_exit(paxos(&format!("cluster {option} --data")).arg(cluster.directory()), EXIT_USAGE, &[reason]);
     }
 }
 

@@ -1,25 +1,25 @@
-//! Tests of `paxos backup` and `paxos restore`. Most of the checks are in the transcripts that `follow` runs (see
-//! `transcript.rs`). The `paxos-server` tests cover running a restored cluster.
+//! Tests of `paxos backup` and `paxos restore`. Most of the checks are in the transcripts that `run_transcript` runs
+//! (see `transcript.rs`). The `paxos-server` tests cover running a restored cluster.
 
 use crate::{
     diagnostics::assert_reports,
     local::Local,
-    support::{EXIT_FAILURE, ends_with, paxos},
+    support::{EXIT_FAILURE, assert_exit, paxos},
 };
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: signals and a shell")]
 fn backups_are_taken_checked_and_restored() {
     let mut cluster = Local::start_with("--protocol raft");
-    cluster.ok("put colour blue");
+    cluster.kv_succeeds("put colour blue");
     cluster.wait_for_convergence();
 
     cluster.stop_node("n3");
-    cluster.follow("backups", &[]);
-    cluster.follow("backup_pipes", &[]);
+    cluster.run_transcript("backups", &[]);
+    cluster.run_transcript("backup_pipes", &[]);
 
     cluster.stop_node("n2");
     let mut backup_without_quorum = paxos("backup none --cluster cluster --deadline 300ms");
-    ends_with(backup_without_quorum.current_dir(cluster.path()), EXIT_FAILURE, &["needs a leader with a quorum"]);
+    assert_exit(backup_without_quorum.current_dir(cluster.path()), EXIT_FAILURE, &["needs a leader with a quorum"]);
     assert_reports(&mut backup_without_quorum, EXIT_FAILURE, &["`--node 1`"], &[]);
 }

@@ -3,8 +3,8 @@
 use std::fs;
 
 use crate::{
-    local::{Local, transcript::follow_in},
-    support::{Guard, paxos, processes_of},
+    local::{Local, transcript::run_transcript_in},
+    support::{Guard, paxos, processes_mentioning},
 };
 
 #[test]
@@ -14,7 +14,7 @@ fn a_rejected_command_leaves_nothing_behind() {
     let port_blocker = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let taken_port = port_blocker.local_addr().unwrap().port().to_string();
 
-    follow_in(temp_dir.path(), "refused", &[("TAKEN", &taken_port)]);
+    run_transcript_in(temp_dir.path(), "refused", &[("TAKEN", &taken_port)]);
 }
 
 /// Users start clusters at the mount point of a new volume, which on ext4 already contains `lost+found`. Linux also
@@ -52,7 +52,7 @@ fn a_cluster_can_stop_when_its_stdin_is_closed() {
 
     drop(stdin_writer); // as if the program that started the cluster had exited
     assert_eq!(supervisor.exit_code(), Some(0));
-    assert_eq!(processes_of(temp_dir.path()), Vec::<String>::new());
+    assert_eq!(processes_mentioning(temp_dir.path()), Vec::<String>::new());
 }
 
 #[test]

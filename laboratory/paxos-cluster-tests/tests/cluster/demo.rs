@@ -1,5 +1,5 @@
 //! Tests of `paxos demo`. It must show and check its run, and leave no processes or files behind, no matter how it
-//! exits. `follow` runs the commands in a file of `tests/transcripts` and checks their output.
+//! exits. `run_transcript` runs the commands in a file of `tests/transcripts` and checks their output.
 
 use std::{
     fs,
@@ -7,8 +7,8 @@ use std::{
     process::{Command, Stdio},
 };
 
-use crate::local::transcript::follow;
-use crate::support::{EXIT_FAILURE, Guard, eventually, nothing_is_left, paxos, processes_of};
+use crate::local::transcript::run_transcript;
+use crate::support::{EXIT_FAILURE, Guard, assert_no_leftovers, eventually, paxos, processes_mentioning};
 
 /// Builds a `paxos demo` command that keeps its temporary files in `temp_dir`. Unix reads `TMPDIR`, and Windows reads
 /// `TMP`.
@@ -28,13 +28,13 @@ fn start_and_wait_for(temp_dir: &Path, arguments: &str, expected_text: &str) -> 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn each_demo_shows_its_steps_and_passes_its_checks() {
-    follow("demo");
+    run_transcript("demo");
 }
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn values_and_commands_come_from_files_and_stdin() {
-    follow("demo_input");
+    run_transcript("demo_input");
 }
 
 #[test]
@@ -67,7 +67,7 @@ fn a_killed_leader_waits_until_its_port_is_free() {
     while !demo.line().expect("the program continues").contains(&format!("{victim} is back")) {}
 
     drop(demo);
-    eventually("the nodes end", || processes_of(temp_dir.path()).is_empty());
+    eventually("the nodes end", || processes_mentioning(temp_dir.path()).is_empty());
 }
 
 #[test]
@@ -77,11 +77,11 @@ fn an_interrupted_demo_leaves_nothing_behind() {
     for (arguments, expected_text) in [("--kills 20", "is dead"), (SLOW_DEMO_ARGUMENTS, "Prepare")] {
         let temp_dir = tempfile::tempdir().unwrap();
         let mut demo = start_and_wait_for(temp_dir.path(), arguments, expected_text);
-        assert!(!cfg!(target_os = "linux") || !processes_of(temp_dir.path()).is_empty());
+        assert!(!cfg!(target_os = "linux") || !processes_mentioning(temp_dir.path()).is_empty());
 
         demo.signal("INT");
         assert_eq!(demo.exit_code(), Some(130));
-        nothing_is_left(temp_dir.path());
+        assert_no_leftovers(temp_dir.path());
     }
 
     // Interrupt it while it is starting.
@@ -92,7 +92,7 @@ fn an_interrupted_demo_leaves_nothing_behind() {
 
         demo.signal("INT");
         assert_eq!(demo.exit_code(), Some(130), "{arguments:?}, interrupted at its start");
-        nothing_is_left(temp_dir.path());
+        assert_no_leftovers(temp_dir.path());
     }
 }
 
@@ -104,7 +104,7 @@ fn a_demo_whose_stdout_is_closed_leaves_nothing_behind() {
 
     drop(demo.stdout.take());
     assert_eq!(demo.wait().unwrap().code(), Some(EXIT_FAILURE));
-    nothing_is_left(temp_dir.path());
+    assert_no_leftovers(temp_dir.path());
 }
 
 #[test]
@@ -113,7 +113,7 @@ fn a_killed_demo_leaves_no_processes_behind() {
     let temp_dir = tempfile::tempdir().unwrap();
     // Dropping the guard sends SIGKILL. The demo can't stop its nodes, but their stdin is closed.
     drop(start_and_wait_for(temp_dir.path(), SLOW_DEMO_ARGUMENTS, "Prepare"));
-    eventually("the nodes end", || processes_of(temp_dir.path()).is_empty());
+    eventually("the nodes end", || processes_mentioning(temp_dir.path()).is_empty());
 }
 
 /// Arguments for a demo with a long message delay, so that a test can stop it in the middle of its run.
@@ -122,5 +122,5 @@ const SLOW_DEMO_ARGUMENTS: &str = "basic --delay 1s";
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: `script` of util-linux")]
 fn a_dumb_terminal_gets_no_colours() {
-    follow("colours");
+    run_transcript("colours");
 }

@@ -11,7 +11,8 @@ use paxos_testbed::{Relay, poll};
 use crate::{
     local::Local,
     support::{
-        Cluster, EXIT_FAILURE, EXIT_NEGATIVE, EXIT_UNKNOWN, EXIT_USAGE, Guard, answered, new_cluster_flag, paxos, run,
+        Cluster, EXIT_FAILURE, EXIT_NEGATIVE, EXIT_UNKNOWN, EXIT_USAGE, Guard, new_cluster_flag, paxos, run,
+        succeeds_with_retries,
     },
 };
 
@@ -62,7 +63,7 @@ fn spawn_advised_command(work_dir: &Path, output: &str, lead_in: &str) -> Guard 
 #[cfg_attr(not(unix), ignore = "needs Unix: signals")]
 fn every_command_says_how_to_start_a_stopped_cluster() {
     let mut cluster = Local::start();
-    cluster.ok("put a b");
+    cluster.kv_succeeds("put a b");
     cluster.stop();
 
     let work_dir = cluster.path();
@@ -85,7 +86,7 @@ fn every_command_says_how_to_start_a_stopped_cluster() {
     }
     assert_advice("backup saved", EXIT_FAILURE, "`--data cluster/n1`");
 
-    answered(paxos("backup saved --data cluster/n1").current_dir(work_dir));
+    succeeds_with_retries(paxos("backup saved --data cluster/n1").current_dir(work_dir));
 
     let mut get = short_deadline_command(work_dir, "kv get a");
     assert_reports(get.env("PAXOS_DIR", "cluster"), EXIT_FAILURE, &["selected by PAXOS_DIR"], &["PAXOS_TO"]);
@@ -93,7 +94,7 @@ fn every_command_says_how_to_start_a_stopped_cluster() {
     let required = ["No node reported its status", "start it with"];
     let output = assert_reports(&mut cluster_command("kv status"), EXIT_NEGATIVE, &required, &["try again"]);
     let _supervisor = spawn_advised_command(work_dir, &output, "start it with");
-    assert_eq!(cluster.ok("get a"), "b");
+    assert_eq!(cluster.kv_succeeds("get a"), "b");
 }
 
 #[test]
@@ -101,7 +102,7 @@ fn every_command_says_how_to_start_a_stopped_cluster() {
 fn without_a_quorum_only_the_alternatives_that_work_are_recommended() {
     for protocol in ["multi", "cas"] {
         let mut cluster = Local::start_with(&format!("--protocol {protocol}"));
-        cluster.ok("put a b");
+        cluster.kv_succeeds("put a b");
         let has_log = protocol == "multi";
         if has_log {
             cluster.wait_for_convergence();
@@ -133,7 +134,7 @@ fn without_a_quorum_only_the_alternatives_that_work_are_recommended() {
             assert_advice("members", EXIT_NEGATIVE, "There is no leader", "shows how to recover");
             assert_advice("members remove 1", EXIT_FAILURE, "the membership was not changed", "--stale");
             assert_advice("backup saved", EXIT_FAILURE, "`--node 3`", "--data");
-            answered(paxos("backup saved --node 3 --cluster cluster").current_dir(work_dir));
+            succeeds_with_retries(paxos("backup saved --node 3 --cluster cluster").current_dir(work_dir));
         } else {
             // Without a log, even a stale read needs a quorum, and the membership can't change.
             assert!(!assert_advice("kv get a", EXIT_FAILURE, node_states, "--stale").contains("paxos members"));
@@ -142,7 +143,7 @@ fn without_a_quorum_only_the_alternatives_that_work_are_recommended() {
         }
 
         let _node = spawn_advised_command(work_dir, &output, "start n2 with");
-        assert_eq!(cluster.ok("get a"), "b", "the write was not executed");
+        assert_eq!(cluster.kv_succeeds("get a"), "b", "the write was not executed");
     }
 }
 
@@ -152,7 +153,7 @@ fn a_write_whose_response_is_lost_has_an_unknown_outcome() {
         let mut cluster = Cluster::with_protocol(protocol);
         cluster.addresses.truncate(1);
         assert!(cluster.start_with(1, new_cluster_flag));
-        answered(&mut cluster.kv_command("put a b"));
+        succeeds_with_retries(&mut cluster.kv_command("put a b"));
 
         // The response to an append contains the value's new length as eight bytes. For a length of 0x7a7a these are
         // `zz` and six zeros, which the relay uses as its marker. The client can therefore open its session and have

@@ -10,8 +10,8 @@ use crate::{
     local::Local,
     old_copies::{copy_data, kv_ok, restore_data, start_store},
     support::{
-        Cluster, EXIT_FAILURE, EXIT_NEGATIVE, Guard, answered, ends_with, eventually, last_message, paxos, run,
-        succeeds,
+        Cluster, EXIT_FAILURE, EXIT_NEGATIVE, Guard, assert_exit, eventually, last_message, paxos, run, succeeds,
+        succeeds_with_retries,
     },
 };
 
@@ -114,10 +114,10 @@ fn the_supervisor_leaves_the_node_down_and_the_status_repeats_the_advice() {
     );
 
     // The node still prints its advice after it has been removed from the cluster.
-    answered(paxos("members remove 3 --cluster").arg(cluster.directory()));
+    succeeds_with_retries(paxos("members remove 3 --cluster").arg(cluster.directory()));
     let config_path = cluster.directory().join("cluster.toml");
     eventually("the removal is stored", || LocalCluster::open(&cluster.directory()).unwrap().removed().len() == 1);
-    ends_with(paxos("node --id 3 --config").arg(config_path), EXIT_FAILURE, &[ONLY_COPY_WARNING]);
+    assert_exit(paxos("node --id 3 --config").arg(config_path), EXIT_FAILURE, &[ONLY_COPY_WARNING]);
     cluster.stop();
 }
 
@@ -140,7 +140,7 @@ fn save_as_advised(advice: &str) -> String {
 
     let mut supervisor = paxos("cluster --cluster saved-n3 --stop-with-stdin");
     let _supervisor = Guard::spawn(supervisor.current_dir(&temp_dir).stdin(std::process::Stdio::piped()));
-    answered(paxos("kv range --cluster saved-n3 --deadline 20s").current_dir(&temp_dir))
+    succeeds_with_retries(paxos("kv range --cluster saved-n3 --deadline 20s").current_dir(&temp_dir))
 }
 
 /// Returns the keys and values that `node` has applied, using a stale read.

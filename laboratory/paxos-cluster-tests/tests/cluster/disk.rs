@@ -1,9 +1,9 @@
-//! Tests of a node whose disk fails or is lost, and of the permissions of its files. `follow_in` runs the commands in a
-//! file of `tests/transcripts` and checks their output.
+//! Tests of a node whose disk fails or is lost, and of the permissions of its files. `run_transcript_in` runs the
+//! commands in a file of `tests/transcripts` and checks their output.
 
 use std::{fs, path::Path};
 
-use crate::local::transcript::follow_in;
+use crate::local::transcript::run_transcript_in;
 use crate::support::{Guard, eventually, paxos};
 
 /// Starts n1 with its data in `work_dir`, waits until it logs `expected_text`, and kills it. Returns its log.
@@ -21,7 +21,7 @@ fn run_until_logged(expected_text: &str, work_dir: &Path, options: &str) -> Stri
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn a_node_exits_when_its_disk_fails_and_can_restart() {
     let temp_dir = tempfile::tempdir().unwrap();
-    follow_in(temp_dir.path(), "failing_disk", &[]);
+    run_transcript_in(temp_dir.path(), "failing_disk", &[]);
     run_until_logged("leads", temp_dir.path(), FOUNDER_OPTIONS);
 }
 
@@ -30,7 +30,7 @@ fn a_node_exits_when_its_disk_fails_and_can_restart() {
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn a_node_that_expects_data_exits_without_writing_if_there_is_none() {
     let temp_dir = tempfile::tempdir().unwrap();
-    follow_in(temp_dir.path(), "expected_data", &[]);
+    run_transcript_in(temp_dir.path(), "expected_data", &[]);
     run_until_logged("leads", temp_dir.path(), FOUNDER_OPTIONS);
     run_until_logged("leads", temp_dir.path(), "--expect-data --peers 1=127.0.0.1:0");
 }

@@ -6,8 +6,8 @@ use std::{fs, net::TcpListener};
 use serde_json::{Value, json};
 
 use crate::{
-    local::{Local, transcript::follow},
-    support::{EXIT_FAILURE, EXIT_USAGE, answered, ends_with, eventually, paxos, run},
+    local::{Local, transcript::run_transcript},
+    support::{EXIT_FAILURE, EXIT_USAGE, assert_exit, eventually, paxos, run, succeeds_with_retries},
 };
 
 #[test]
@@ -36,15 +36,18 @@ fn an_unresponsive_address_is_reported_and_does_not_delay_other_nodes() {
         code == 0
     });
 
-    answered(&mut kv_command("put colour blue", &cluster.address_options(|_| true, Some(&silent_address))));
+    succeeds_with_retries(&mut kv_command(
+        "put colour blue",
+        &cluster.address_options(|_| true, Some(&silent_address)),
+    ));
 
     let silent_target = cluster.address_options(|_| false, Some(&silent_address));
-    ends_with(
+    assert_exit(
         &mut kv_command("put colour red --deadline 100ms", &silent_target),
         EXIT_FAILURE,
         &["no node accepted a connection"],
     );
-    assert_eq!(cluster.ok("get colour"), "blue");
+    assert_eq!(cluster.kv_succeeds("get colour"), "blue");
     cluster.stop();
 }
 
@@ -71,12 +74,12 @@ fn every_command_works_with_only_a_followers_address() {
         let (code, ..) = run(&mut command_via_follower(&format!("kv transfer {other_follower}")));
         code == 0
     });
-    answered(&mut command_via_follower("kv put colour blue"));
-    answered(
+    succeeds_with_retries(&mut command_via_follower("kv put colour blue"));
+    succeeds_with_retries(
         command_via_follower(&format!("backup --node {other_follower}")).arg(cluster.directory().join("third.backup")),
     );
 
-    ends_with(
+    assert_exit(
         &mut command_via_follower("kv transfer 9 --deadline 20s"),
         EXIT_USAGE,
         &["n9 is not a member of this cluster"],
@@ -87,7 +90,7 @@ fn every_command_works_with_only_a_followers_address() {
         code == 0
     });
     // The command must fail at once instead of waiting for this long deadline.
-    ends_with(
+    assert_exit(
         &mut command_via_follower("kv transfer 4 --deadline 30m"),
         EXIT_FAILURE,
         &["n4 is a learner", "members promote 4 --to"],
@@ -105,7 +108,7 @@ fn leadership_is_not_transferred_to_a_node_that_does_not_respond() {
 
     // The command must fail at once instead of waiting for this long deadline.
     let mut transfer = cluster.kv_command(&format!("transfer {} --json --deadline 30m", &follower[1..]));
-    let failure: Value = serde_json::from_str(&ends_with(&mut transfer, EXIT_FAILURE, &[])).unwrap();
+    let failure: Value = serde_json::from_str(&assert_exit(&mut transfer, EXIT_FAILURE, &[])).unwrap();
     let reason = failure["error"].as_str().unwrap();
     let expected_start = format!("leadership was not transferred to {follower}: no response from 127.0.0.1:");
     assert!(reason.starts_with(&expected_start), "{reason}");
@@ -123,7 +126,7 @@ fn leadership_is_not_transferred_to_a_node_that_does_not_respond() {
 #[cfg_attr(not(unix), ignore = "needs Unix: signals")]
 fn the_command_line_overrides_the_environment() {
     let mut cluster = Local::start();
-    assert_eq!(cluster.ok("put colour blue"), "done");
+    assert_eq!(cluster.kv_succeeds("put colour blue"), "done");
 
     let directory = cluster.directory();
     let cluster_option = format!("--cluster {}", directory.display());
@@ -135,7 +138,7 @@ fn the_command_line_overrides_the_environment() {
         (&String::new(), &[("PAXOS_DIR", directory.to_str().unwrap()), ("PAXOS_KEY", "/nowhere")]),
     ] {
         let mut get = paxos(&format!("kv get colour {arguments}"));
-        assert_eq!(answered(get.envs(environment.iter().copied())), "blue\n");
+        assert_eq!(succeeds_with_retries(get.envs(environment.iter().copied())), "blue\n");
     }
     cluster.stop();
 }
@@ -143,11 +146,11 @@ fn the_command_line_overrides_the_environment() {
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn a_client_that_finds_no_nodes_explains_why() {
-    follow("without_nodes");
+    run_transcript("without_nodes");
 }
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn invalid_etcd_options_are_rejected_before_the_build() {
-    follow("etcd");
+    run_transcript("etcd");
 }

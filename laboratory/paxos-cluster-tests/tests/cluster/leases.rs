@@ -2,7 +2,7 @@
 
 use paxos_testbed::poll;
 
-use crate::support::{Cluster, answered, extra_options, new_cluster_flag, paxos, run};
+use crate::support::{Cluster, extra_options, new_cluster_flag, paxos, run, succeeds_with_retries};
 
 /// Checks that a deposed leader doesn't serve a stale read from its lease.
 ///
@@ -15,7 +15,7 @@ fn assert_no_stale_reads(protocol: &'static str) {
         let lease_options = extra_options("--leases --election 3s..4s");
         assert!(cluster.start_with(node, |command| lease_options(new_cluster_flag(command))), "{}", cluster.log(node));
     }
-    answered(&mut cluster.kv_command("put colour old"));
+    succeeds_with_retries(&mut cluster.kv_command("put colour old"));
 
     // Retry, because the leader may be missing from the status if the machine stalls.
     let leader: usize = poll(|| {
@@ -32,7 +32,7 @@ fn assert_no_stale_reads(protocol: &'static str) {
     }
 
     let follower_addresses = followers.iter().map(|node| &*cluster.addresses[node - 1]).collect::<Vec<_>>().join(",");
-    answered(&mut paxos(&format!("kv put colour new --deadline 20s --to {follower_addresses}")));
+    succeeds_with_retries(&mut paxos(&format!("kv put colour new --deadline 20s --to {follower_addresses}")));
 
     let mut get_from_old_leader = paxos(&format!("kv get colour --deadline 300ms --to {}", old_addresses[leader - 1]));
     let (code, stdout, _) = run(&mut get_from_old_leader);

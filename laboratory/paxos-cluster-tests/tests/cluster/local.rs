@@ -48,7 +48,7 @@ impl Local {
     }
 
     /// Restarts the cluster from its existing directory.
-    pub(crate) fn start_again(&mut self) {
+    pub(crate) fn restart(&mut self) {
         self.start_supervisor("");
     }
 
@@ -104,8 +104,8 @@ impl Local {
 
     /// Runs the transcript `name`, a file of commands and their expected results. The commands find this cluster in the
     /// directory `cluster`, and the nodes' recorded runs in `runs`.
-    pub(crate) fn follow(&self, name: &str, variables: &[(&str, &str)]) {
-        transcript::follow_in(self.path(), name, variables);
+    pub(crate) fn run_transcript(&self, name: &str, variables: &[(&str, &str)]) {
+        transcript::run_transcript_in(self.path(), name, variables);
     }
 
     /// Sends a signal such as `TERM` to a node, and removes the node from `pids`.
@@ -162,7 +162,7 @@ impl Local {
     }
 
     /// Runs a `paxos kv` command, asserts that it succeeds, and returns its trimmed stdout.
-    pub(crate) fn ok(&self, arguments: &str) -> String {
+    pub(crate) fn kv_succeeds(&self, arguments: &str) -> String {
         let (code, stdout, stderr) = run_with_retries(&mut self.kv_command(arguments));
         assert_eq!(code, 0, "{arguments}: {stdout}{stderr}");
         stdout.trim_end().to_owned()

@@ -36,7 +36,7 @@ use std::process::Command;
 
 use serde_json::json;
 use support::{
-    Cluster, EXIT_FAILURE, EXIT_UNKNOWN, EXIT_USAGE, ends_with, eventually, paxos, run_with_retries, succeeds,
+    Cluster, EXIT_FAILURE, EXIT_UNKNOWN, EXIT_USAGE, assert_exit, eventually, paxos, run_with_retries, succeeds,
 };
 
 /// The program under test.
@@ -72,13 +72,13 @@ fn without_a_majority_the_outcome_is_unknown() {
     assert_eq!((code, stdout.as_str()), (EXIT_UNKNOWN, ""), "{stderr}");
     assert!(stderr.contains("n1 did not respond within") && stderr.contains("outcome is unknown"), "{stderr}");
 
-    ends_with(
+    assert_exit(
         &mut paxos(&format!("propose --to {killed_address} --timeout 20s blue")),
         EXIT_FAILURE,
         &["the request was not sent to"],
     );
     let wrong_cluster_command = format!("propose --to {running_address} --timeout 20s --cluster elsewhere blue");
-    ends_with(&mut paxos(&wrong_cluster_command), EXIT_FAILURE, &["cluster \"elsewhere\""]);
+    assert_exit(&mut paxos(&wrong_cluster_command), EXIT_FAILURE, &["cluster \"elsewhere\""]);
 }
 
 #[test]
@@ -100,7 +100,7 @@ fn the_chosen_value_members_and_quorums_survive_a_restart() {
     let assert_rejected = |arguments: &str, stored: &str, requested: &str| {
         let mismatch_message = format!("created with {stored}, but this node was started with {requested}\n");
         let mut node = paxos(&format!("node basic --id 1 {arguments} --data"));
-        ends_with(node.arg(cluster.data_dir(1)), EXIT_FAILURE, &[&mismatch_message, "never change"]);
+        assert_exit(node.arg(cluster.data_dir(1)), EXIT_FAILURE, &[&mismatch_message, "never change"]);
     };
     assert_rejected(&format!("--peers 1={address1}"), "the members n1, n2 and n3", "n1");
     assert_rejected(&format!("--peers 1={address1},2={address2}"), "the members n1, n2 and n3", "n1 and n2");
@@ -124,7 +124,7 @@ fn the_chosen_value_members_and_quorums_survive_a_restart() {
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn a_laboratory_command_builds_only_the_program_it_needs() {
-    local::transcript::follow("first_use");
+    local::transcript::run_transcript("first_use");
 }
 
 #[test]
@@ -143,7 +143,7 @@ fn a_node_reports_that_its_port_is_in_use() {
 #[test]
 fn invalid_arguments_exit_with_2_and_give_a_reason() {
     let assert_invalid =
-        |command: &mut Command, reason: &str| assert_eq!(ends_with(command, EXIT_USAGE, &[reason]), "");
+        |command: &mut Command, reason: &str| assert_eq!(assert_exit(command, EXIT_USAGE, &[reason]), "");
     let node_arguments = "node basic --id 1 --data x --peers 1=127.0.0.1:1,2=127.0.0.1:2";
 
     for (arguments, reason) in [

@@ -4,7 +4,9 @@
 
 use std::{fs, process::Command};
 
-use crate::support::{Cluster, EXIT_FAILURE, EXIT_UNKNOWN, answered, eventually, new_cluster_flag, paxos, run};
+use crate::support::{
+    Cluster, EXIT_FAILURE, EXIT_UNKNOWN, eventually, new_cluster_flag, paxos, run, succeeds_with_retries,
+};
 
 /// Starts the first `node_count` nodes as a new store, and writes a key.
 fn start_new_store(cluster: &mut Cluster, node_count: usize) {
@@ -23,7 +25,7 @@ fn wait_until_peers_have_met(cluster: &Cluster) {
 
 /// Runs a `paxos kv` command that must succeed, and returns its trimmed stdout.
 fn kv_ok(cluster: &Cluster, arguments: &str) -> String {
-    answered(&mut cluster.kv_command(arguments)).trim_end().to_owned()
+    succeeds_with_retries(&mut cluster.kv_command(arguments)).trim_end().to_owned()
 }
 
 #[test]

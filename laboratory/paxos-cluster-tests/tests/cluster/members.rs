@@ -16,8 +16,8 @@ use crate::{
     diagnostics::assert_reports,
     local::Local,
     support::{
-        Cluster, EXIT_FAILURE, EXIT_NEGATIVE, EXIT_USAGE, Guard, answered, ends_with, eventually, extra_options,
-        new_cluster_flag, paxos, run_with_retries,
+        Cluster, EXIT_FAILURE, EXIT_NEGATIVE, EXIT_USAGE, Guard, assert_exit, eventually, extra_options,
+        new_cluster_flag, paxos, run_with_retries, succeeds_with_retries,
     },
 };
 
@@ -71,7 +71,7 @@ fn all_founders_can_be_replaced_while_a_client_writes() {
         assert_eq!(change_members(&mut members_command("replace 1 6"))["may_stop"], json!(["n1"]));
         cluster.stop_node("n2");
         change_members(&mut members_command("remove 2"));
-        cluster.ok("transfer 3");
+        cluster.kv_succeeds("transfer 3");
         assert_eq!(change_members(&mut members_command("remove 3"))["voters"], json!(["n4", "n5", "n6"]));
         cluster.wait_for_event("n3 stops by itself", |_, event| event["event"] == "removed" && event["node"] == "n3");
 
@@ -80,12 +80,12 @@ fn all_founders_can_be_replaced_while_a_client_writes() {
         writer_thread.join().unwrap()
     });
 
-    ends_with(
+    assert_exit(
         &mut members_command("add 2 --deadline 20s"),
         EXIT_NEGATIVE,
         &["n2 was removed, and IDs are never reused"],
     );
-    ends_with(
+    assert_exit(
         &mut members_command("replace 4 5 --deadline 20s"),
         EXIT_USAGE,
         &["n5 cannot replace n4", "members remove 4"],
@@ -93,16 +93,16 @@ fn all_founders_can_be_replaced_while_a_client_writes() {
 
     cluster.stop();
     fs::write(directory.join("cluster.toml"), original_config).unwrap(); // it lists only removed nodes
-    cluster.start_again();
+    cluster.restart();
     assert_eq!(cluster.pids.keys().collect::<Vec<_>>(), ["n4", "n5", "n6"]);
 
-    let range_output = cluster.ok("range");
+    let range_output = cluster.kv_succeeds("range");
     let stored_keys: Vec<u32> =
         range_output.lines().filter_map(|line| line.split_whitespace().next()?.parse().ok()).collect();
     assert!(!acknowledged_keys.is_empty() && acknowledged_keys.iter().all(|number| stored_keys.contains(number)));
 
     cluster.stop_node("n4");
-    ends_with(
+    assert_exit(
         &mut members_command("remove 5 --deadline 20s --wait 1s"),
         EXIT_NEGATIVE,
         &["would have no quorum", "n4"],
@@ -110,7 +110,7 @@ fn all_founders_can_be_replaced_while_a_client_writes() {
 
     cluster.stop_node("n5");
     let mut remove_without_quorum = members_command("remove 5 --deadline 500ms");
-    ends_with(&mut remove_without_quorum, EXIT_FAILURE, &["the membership was not changed"]);
+    assert_exit(&mut remove_without_quorum, EXIT_FAILURE, &["the membership was not changed"]);
     assert_reports(&mut remove_without_quorum, EXIT_FAILURE, &["not enough for a quorum", "shows how to recover"], &[]);
 }
 
@@ -169,7 +169,7 @@ fn new_nodes_replace_a_dead_one_install_snapshots_and_detect_a_lost_disk() {
     for protocol in ["multi", "raft"] {
         let mut cluster = Cluster::with_protocol(protocol);
         assert!([1, 2].into_iter().all(|node| cluster.start_with(node, new_cluster_flag)));
-        answered(&mut cluster.kv_command("put colour blue"));
+        succeeds_with_retries(&mut cluster.kv_command("put colour blue"));
         assert!(!cluster.data_dir(1).join("members.toml").exists(), "nothing new is stored before the first change");
 
         // n3 has never run, so the leader can't know its version.
@@ -191,17 +191,20 @@ fn new_nodes_replace_a_dead_one_install_snapshots_and_detect_a_lost_disk() {
         n5.wait_for_log("has installed a snapshot");
 
         let mut add_invalid_address = paxos(&format!("members add 6=0.0.0.0:7 --deadline 20s --to {}", n5.address));
-        ends_with(&mut add_invalid_address, EXIT_NEGATIVE, &["invalid address"]);
+        assert_exit(&mut add_invalid_address, EXIT_NEGATIVE, &["invalid address"]);
         let n4_alias = n4.address.replace("127.0.0.1", "localhost");
         let mut add_existing_address = paxos(&format!("members add 6={n4_alias} --deadline 20s --to {}", n5.address));
-        ends_with(&mut add_existing_address, EXIT_NEGATIVE, &["n4 is already a member"]);
+        assert_exit(&mut add_existing_address, EXIT_NEGATIVE, &["n4 is already a member"]);
 
         // n1 restarts with its original `--peers`, and n4 is the only other voter that is running.
         for node in [1, 2] {
             cluster.kill(node);
         }
         assert!(cluster.start_with(1, extra_options("--expect-data")));
-        assert_eq!(answered(&mut paxos(&format!("kv get colour --deadline 20s --to {}", n5.address))), "blue\n");
+        assert_eq!(
+            succeeds_with_retries(&mut paxos(&format!("kv get colour --deadline 20s --to {}", n5.address))),
+            "blue\n"
+        );
         assert!(cluster.start(2));
 
         // n4 has voted, so after losing its data it must not start as if it were a new node.
@@ -214,5 +217,5 @@ fn new_nodes_replace_a_dead_one_install_snapshots_and_detect_a_lost_disk() {
 fn a_leaderless_store_rejects_membership_changes_and_explains_why() {
     let cluster = Local::start_with("--protocol cas");
     let mut add = paxos("members add 4 --deadline 20s --cluster");
-    ends_with(add.arg(cluster.directory()), EXIT_NEGATIVE, &["membership changes require a leader-based log"]);
+    assert_exit(add.arg(cluster.directory()), EXIT_NEGATIVE, &["membership changes require a leader-based log"]);
 }

@@ -9,7 +9,7 @@ use std::{
 
 use crate::{
     local::Local,
-    support::{Cluster, EXIT_FAILURE, Guard, answered, eventually, last_message, new_cluster_flag, paxos},
+    support::{Cluster, EXIT_FAILURE, Guard, eventually, last_message, new_cluster_flag, paxos, succeeds_with_retries},
 };
 
 #[test]
@@ -59,7 +59,7 @@ fn restoring_a_copy_that_is_one_write_behind_loses_no_later_write() {
         // With a leaderless protocol, the client stays with the first node that it contacts.
         let targets =
             if ["multi", "raft"].contains(&protocol) { &cluster.addresses[..] } else { &cluster.addresses[..1] };
-        answered(&mut paxos(&format!("kv put colour red --deadline 20s --to {}", targets.join(","))));
+        succeeds_with_retries(&mut paxos(&format!("kv put colour red --deadline 20s --to {}", targets.join(","))));
 
         for node in 1..=3 {
             cluster.kill(node);
@@ -133,14 +133,14 @@ fn a_single_decree_node_with_an_old_copy_stops_too() {
 #[cfg_attr(not(unix), ignore = "needs Unix: signals")]
 fn the_supervisor_leaves_the_node_down_until_its_old_copy_is_deleted() {
     let mut cluster = Local::start();
-    cluster.ok("put colour blue");
+    cluster.kv_succeeds("put colour blue");
     cluster.stop();
     let data_dir = cluster.directory().join("n3");
     let old_copy = copy_data(&data_dir, "old");
 
-    cluster.start_again();
+    cluster.restart();
     cluster.stop_node("n2"); // the next write now needs n3's vote
-    cluster.ok("put colour red");
+    cluster.kv_succeeds("put colour red");
 
     // The running node keeps using the files that it has open. It only sees the copy once the supervisor restarts it.
     restore_data(&old_copy, &data_dir);
@@ -152,11 +152,11 @@ fn the_supervisor_leaves_the_node_down_until_its_old_copy_is_deleted() {
 
     cluster.stop();
     fs::remove_dir_all(&data_dir).unwrap();
-    cluster.start_again();
+    cluster.restart();
     eventually("n3 has recovered", || {
         fs::read_to_string(cluster.directory().join("n3.log")).is_ok_and(|log| log.contains("it votes again"))
     });
-    assert_eq!(cluster.ok("get colour"), "red");
+    assert_eq!(cluster.kv_succeeds("get colour"), "red");
     cluster.stop();
 }
 
@@ -175,7 +175,7 @@ pub(crate) fn start_store(protocol: &'static str) -> Cluster {
 
 /// Runs a `paxos kv` command that must succeed, and returns its trimmed stdout.
 pub(crate) fn kv_ok(cluster: &Cluster, arguments: &str) -> String {
-    answered(&mut cluster.kv_command(arguments)).trim_end().to_owned()
+    succeeds_with_retries(&mut cluster.kv_command(arguments)).trim_end().to_owned()
 }
 
 /// Starts a node, and asserts that it exits because of its old copy with an error that contains all of

@@ -13,7 +13,9 @@ use tokio::{runtime::Builder, time::timeout};
 
 use crate::{
     addresses::Machines,
-    support::{EXIT_FAILURE, EXIT_UNKNOWN, answered, ends_with, eventually, paxos, run, run_with_retries},
+    support::{
+        EXIT_FAILURE, EXIT_UNKNOWN, assert_exit, eventually, paxos, run, run_with_retries, succeeds_with_retries,
+    },
 };
 
 /// Returns a client configuration for machines 1 to 3.
@@ -145,14 +147,14 @@ fn all_commands_pick_the_same_cluster_however_its_nodes_are_specified() {
             command
         };
 
-        answered(&mut command_for(&format!("kv put key{number} x")));
+        succeeds_with_retries(&mut command_for(&format!("kv put key{number} x")));
         machines.run_ok(&format!("kv get key{number}"), 2);
         for read in ["kv get first", "kv get --stale first", "kv range first g"] {
             let (_, stdout, _) = run_with_retries(&mut command_for(read));
             assert!(stdout.ends_with("1\n"), "{read} {target}");
         }
 
-        let backup_output = answered(&mut command_for(&format!("backup {number}.backup")));
+        let backup_output = succeeds_with_retries(&mut command_for(&format!("backup {number}.backup")));
         assert!(backup_output.contains(&format!("Keys: {}.", 2 + number)), "{target}: {backup_output}");
         let (code, ..) = run(&mut command_for("backup none --node 1"));
         assert_eq!(code, EXIT_FAILURE, "{target}");
@@ -183,7 +185,8 @@ fn nodes_restored_from_different_backups_report_it_and_lose_no_writes() {
     machines.start("1=9", "1=9", "--new-cluster");
     let backup_descriptions = ["early", "late"].map(|name| {
         machines.run_ok(&format!("kv put {name} 1"), 9);
-        let backup_output = answered(&mut machines.command(&format!("backup {}", machines.path(name).display()), 9));
+        let backup_output =
+            succeeds_with_retries(&mut machines.command(&format!("backup {}", machines.path(name).display()), 9));
         let checksum = &backup_output.split("Checksum: ").nth(1).unwrap()[..16];
         format!("the backup {checksum}")
     });
@@ -191,7 +194,7 @@ fn nodes_restored_from_different_backups_report_it_and_lose_no_writes() {
     let peers = format!("1={},2={},3={}", machines.address(1), machines.address(2), machines.address(3));
     let restore_on = |machines: &Machines, id: u8, machine: u8, file: &str| {
         let mut restore = paxos(&format!("restore {file} --data {machine} --id {id} --peers {peers} --name second"));
-        answered(restore.current_dir(machines.path("")));
+        succeeds_with_retries(restore.current_dir(machines.path("")));
     };
     let restore = |machines: &Machines, id: u8, file: &str| restore_on(machines, id, id, file);
 
@@ -261,5 +264,5 @@ fn a_failure_to_print_is_not_blamed_on_the_cluster() {
     });
 
     let mut get = machines.command("kv get first", 1);
-    ends_with(get.stdout(fs::File::create("/dev/full").unwrap()), EXIT_FAILURE, &["standard output"]);
+    assert_exit(get.stdout(fs::File::create("/dev/full").unwrap()), EXIT_FAILURE, &["standard output"]);
 }

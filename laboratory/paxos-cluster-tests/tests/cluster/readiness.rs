@@ -12,7 +12,7 @@ use paxos_testbed::{Relay, WAIT_LIMIT};
 use serde_json::{Value, json};
 
 use crate::support::{
-    Cluster, EXIT_FAILURE, EXIT_NEGATIVE, answered, ends_with, eventually, extra_options, paxos, run,
+    Cluster, EXIT_FAILURE, EXIT_NEGATIVE, assert_exit, eventually, extra_options, paxos, run, succeeds_with_retries,
 };
 
 #[test]
@@ -85,7 +85,7 @@ fn assert_cannot_vote_while_catching_up(protocol: &'static str) {
 
     eventually("n3 knows the leader", || http_get(&cluster, 3, "metrics").contains("\npaxos_has_leader 1"));
     assert!(http_get(&cluster, 3, "ready").starts_with("HTTP/1.1 503"));
-    ends_with(
+    assert_exit(
         &mut command("members remove 2 --wait 1s --deadline 20s"),
         EXIT_NEGATIVE,
         &["would have no quorum", "n3"],
@@ -117,8 +117,8 @@ fn a_lone_survivor_serves_its_keys_and_members_with_a_staleness_warning() {
         let mut cluster = Cluster::with_protocol(protocol);
         assert!((1..=2).all(|node| cluster.start_with(node, extra_options(FOUNDER_OPTIONS))));
         let to_option = format!("--to {}", cluster.addresses[0]);
-        answered(&mut cluster.kv_command("put colour blue"));
-        answered(&mut paxos(&format!("members remove 3 --deadline 20s {to_option}")));
+        succeeds_with_retries(&mut cluster.kv_command("put colour blue"));
+        succeeds_with_retries(&mut paxos(&format!("members remove 3 --deadline 20s {to_option}")));
 
         eventually("n1 knows that n3 may stop", || {
             json_output(&format!("members {to_option}"))["nodes"][0]["behind"] == 0
@@ -130,19 +130,19 @@ fn a_lone_survivor_serves_its_keys_and_members_with_a_staleness_warning() {
         cluster.kill(2);
         eventually("n1 has no leader", || http_get(&cluster, 1, "ready").contains("no leader is known"));
         let mut stale_get = paxos(&format!("kv get colour --stale {to_option}"));
-        ends_with(&mut stale_get, 0, &["n1 doesn't know of a leader", " s old"]);
+        assert_exit(&mut stale_get, 0, &["n1 doesn't know of a leader", " s old"]);
 
         cluster.kill(1);
         assert!(cluster.start(1));
         let stale_range = || paxos(&format!("kv range --stale {to_option}"));
-        assert_eq!(ends_with(&mut stale_range(), 0, &["arbitrarily old", "last written"]), "colour\tblue\n");
+        assert_eq!(assert_exit(&mut stale_range(), 0, &["arbitrarily old", "last written"]), "colour\tblue\n");
 
         // With a damaged `chosen` file, the node can't tell which of its entries are chosen.
         if protocol == "raft" {
             cluster.kill(1);
             fs::write(cluster.data_dir(1).join("chosen"), [1; 24]).unwrap();
             assert!(cluster.start(1));
-            assert_eq!(ends_with(&mut stale_range(), 0, &["doesn't know whether they are chosen", "--node 1"]), "");
+            assert_eq!(assert_exit(&mut stale_range(), 0, &["doesn't know whether they are chosen", "--node 1"]), "");
         }
 
         let members = json_output(&format!("members {to_option}"));
@@ -168,7 +168,7 @@ fn a_store_without_a_log_is_ready_with_a_quorum_and_counts_its_keys() {
 
         assert!(cluster.start_with(2, extra_options(FOUNDER_OPTIONS)));
         for write in ["put a long", "put b 1", "put a 22", "delete b"] {
-            answered(&mut cluster.kv_command(write));
+            succeeds_with_retries(&mut cluster.kv_command(write));
         }
 
         // The metrics are correct both before and after a restart.

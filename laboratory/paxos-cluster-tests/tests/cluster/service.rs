@@ -8,7 +8,8 @@ use std::{
 };
 
 use crate::support::{
-    Cluster, EXIT_FAILURE, EXIT_USAGE, Guard, after, answered, ends_with, eventually, new_cluster_flag, paxos, succeeds,
+    Cluster, EXIT_FAILURE, EXIT_USAGE, Guard, assert_exit, eventually, new_cluster_flag, paxos, succeeds,
+    succeeds_with_retries, with_shell_prelude,
 };
 
 /// Prepares a single-node store without starting it.
@@ -41,7 +42,7 @@ fn a_node_exits_with_4_if_its_options_may_work_later() {
         ("--key words", EXIT_USAGE, "invalid key"),
     ] {
         let mut node = paxos(&format!("node --id 1 --peers 1=127.0.0.1:0 --data n1 --new-cluster {options}"));
-        ends_with(node.current_dir(&temp_dir), code, &[message]);
+        assert_exit(node.current_dir(&temp_dir), code, &[message]);
         assert!(!temp_dir.path().join("n1").exists(), "the next start is still the first one");
     }
 }
@@ -50,12 +51,12 @@ fn a_node_exits_with_4_if_its_options_may_work_later() {
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: setsid")]
 fn a_node_without_a_terminal_ignores_sighup() {
     let mut cluster = single_node_cluster();
-    // `after` runs the node from a shell. `setsid` detaches it from any terminal.
-    assert!(cluster.start_with(1, |node| after("exec setsid \"$0\" \"$@\"", &new_cluster_flag(node))));
+    // `with_shell_prelude` runs the node from a shell. `setsid` detaches it from any terminal.
+    assert!(cluster.start_with(1, |node| with_shell_prelude("exec setsid \"$0\" \"$@\"", &new_cluster_flag(node))));
 
     cluster.process(1).signal("HUP");
     for _ in 0..10 {
-        answered(&mut cluster.kv_command("put colour blue"));
+        succeeds_with_retries(&mut cluster.kv_command("put colour blue"));
     }
 
     cluster.process(1).signal("TERM");
@@ -86,7 +87,7 @@ fn a_node_in_a_terminal_stops_on_sighup_unless_started_with_nohup() {
             // The node ignores SIGHUP, as under `nohup`, so it keeps serving requests.
             paxos_testbed::signal(process_id, "HUP");
             for _ in 0..10 {
-                answered(&mut cluster.kv_command("put colour blue"));
+                succeeds_with_retries(&mut cluster.kv_command("put colour blue"));
             }
         }
         paxos_testbed::signal(process_id, stop_signal);

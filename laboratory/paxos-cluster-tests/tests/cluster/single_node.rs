@@ -4,8 +4,8 @@ use std::{fs, process::Command};
 
 use serde_json::{Value, json};
 
-use crate::local::transcript::follow_in;
-use crate::support::{Cluster, eventually, extra_options, json_of, new_cluster_flag, paxos, run, succeeds};
+use crate::local::transcript::run_transcript_in;
+use crate::support::{Cluster, eventually, extra_options, new_cluster_flag, paxos, run, run_json, succeeds};
 
 /// Starts a new single-node store. `customise` can change the node's command.
 fn start_single_node(customise: impl FnOnce(Command) -> Command) -> Cluster {
@@ -19,7 +19,7 @@ fn start_single_node(customise: impl FnOnce(Command) -> Command) -> Cluster {
 /// `prelude`.
 fn start_single_node_after(prelude: &str) -> Cluster {
     let with_early_checkpoints = extra_options("--checkpoint-past 1");
-    start_single_node(|node| crate::support::after(prelude, &with_early_checkpoints(node)))
+    start_single_node(|node| crate::support::with_shell_prelude(prelude, &with_early_checkpoints(node)))
 }
 
 /// Runs a `paxos kv` command and asserts that it succeeds.
@@ -87,7 +87,7 @@ fn options_can_contain_spaces_and_environment_variables_can_be_empty() {
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn a_value_is_returned_byte_for_byte() {
     let cluster = start_single_node(|command| command);
-    follow_in(tempfile::tempdir().unwrap().path(), "bytes", &[("TO", &cluster.addresses[0])]);
+    run_transcript_in(tempfile::tempdir().unwrap().path(), "bytes", &[("TO", &cluster.addresses[0])]);
 }
 
 #[test]
@@ -128,7 +128,7 @@ fn a_range_lists_all_keys_and_escapes_special_bytes() {
     assert_eq!(range(""), "a\tv\nb\tv\nc\tv\nd\tv\n");
     assert_eq!(range("b --limit 2"), "b\tv\nc\tv\n");
     assert_eq!(range("--limit 0") + &range("x"), "");
-    assert_eq!(json_of(kv_command("range").arg("--json")).as_array().unwrap().len(), 4);
+    assert_eq!(run_json(kv_command("range").arg("--json")).as_array().unwrap().len(), 4);
 
     // Special bytes are escaped, so that each line contains exactly one tab.
     put("x\ttab", b"two\nlines");
@@ -136,9 +136,9 @@ fn a_range_lists_all_keys_and_escapes_special_bytes() {
     assert_eq!(range("x"), "x\\ttab\ttwo\\nlines\nx\\\\\tcaf\\xe9\n");
 
     let non_utf8_entry = json!({ "key": "x\\", "value": "caf\u{fffd}", "value_hex": "636166e9" });
-    assert_eq!(json_of(kv_command("get").args(["x\\", "--json"])), non_utf8_entry);
+    assert_eq!(run_json(kv_command("get").args(["x\\", "--json"])), non_utf8_entry);
     assert_eq!(
-        json_of(kv_command("range").args(["x", "--json"])),
+        run_json(kv_command("range").args(["x", "--json"])),
         json!([{ "key": "x\ttab", "value": "two\nlines" }, non_utf8_entry])
     );
 

@@ -1,14 +1,15 @@
 //! Tests of `paxos cluster`, `paxos node` and `paxos kv` on a replicated store of real processes, including the
-//! failures that it must survive. `follow` runs the commands in a file of `tests/transcripts` and checks their output.
+//! failures that it must survive. `run_transcript` runs the commands in a file of `tests/transcripts` and checks their
+//! output.
 
 use std::fs::{self, File};
 
 use serde_json::{Value, json};
 
 use crate::{
-    local::{Local, transcript::follow},
+    local::{Local, transcript::run_transcript},
     support::{
-        EXIT_FAILURE, EXIT_NEGATIVE, EXIT_UNKNOWN, EXIT_USAGE, Guard, ends_with, eventually, paxos, run, succeeds,
+        EXIT_FAILURE, EXIT_NEGATIVE, EXIT_UNKNOWN, EXIT_USAGE, Guard, assert_exit, eventually, paxos, run, succeeds,
     },
 };
 
@@ -16,10 +17,10 @@ use crate::{
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell and signals")]
 fn every_operation_reports_its_outcome() {
     let mut cluster = Local::start();
-    cluster.follow("operations", &[]);
+    cluster.run_transcript("operations", &[]);
 
     eventually("the status names the new leader", || {
-        assert_eq!(cluster.ok("transfer 3"), "n3 leads"); // retried, in case another node has been elected since
+        assert_eq!(cluster.kv_succeeds("transfer 3"), "n3 leads"); // retried, in case another node has been elected since
         let (_, stdout, _) = cluster.run_kv("status");
         stdout.contains("n3 is the leader.")
     });
@@ -59,8 +60,8 @@ fn log_spans_identify_the_node_phase_ballot_and_slot() {
 
     // The election timeout in the file is too short for the heartbeat interval in the environment.
     let too_short_message = "is too short for a --heartbeat of 40ms";
-    ends_with(node_command("--id 1", "40ms").env_remove("RUST_LOG"), EXIT_USAGE, &[too_short_message]);
-    ends_with(&mut node_command("", "10ms"), EXIT_USAGE, &["PAXOS_ID"]);
+    assert_exit(node_command("--id 1", "40ms").env_remove("RUST_LOG"), EXIT_USAGE, &[too_short_message]);
+    assert_exit(&mut node_command("", "10ms"), EXIT_USAGE, &["PAXOS_ID"]);
 
     // A heartbeat interval on the command line overrides the environment.
     let log_path = temp_dir.path().join("log");
@@ -93,14 +94,14 @@ fn log_spans_identify_the_node_phase_ballot_and_slot() {
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn a_node_reports_invalid_options() {
-    follow("node_options");
+    run_transcript("node_options");
 }
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell and signals")]
 fn the_history_of_a_load_can_be_checked_without_earlier_loads() {
     let mut cluster = Local::start();
-    cluster.follow("history", &[]);
+    cluster.run_transcript("history", &[]);
     cluster.stop();
 }
 

@@ -53,7 +53,7 @@ pub(crate) fn succeeds(command: &mut Command) -> String {
 }
 
 /// Like [`succeeds`], but for a client command, which is retried as in [`run_with_retries`].
-pub(crate) fn answered(command: &mut Command) -> String {
+pub(crate) fn succeeds_with_retries(command: &mut Command) -> String {
     assert_success(run_with_retries, command)
 }
 
@@ -64,13 +64,13 @@ fn assert_success(runner: fn(&mut Command) -> (i32, String, String), command: &m
 }
 
 /// Runs a command that must succeed, and parses its stdout as JSON.
-pub(crate) fn json_of(command: &mut Command) -> Value {
+pub(crate) fn run_json(command: &mut Command) -> Value {
     serde_json::from_str(&succeeds(command)).unwrap()
 }
 
 /// Runs a command, asserts that it exits with `expected_code` and that its stderr contains all of `expected_messages`,
 /// and returns its stdout.
-pub(crate) fn ends_with(command: &mut Command, expected_code: i32, expected_messages: &[&str]) -> String {
+pub(crate) fn assert_exit(command: &mut Command, expected_code: i32, expected_messages: &[&str]) -> String {
     // Only a leader can reject a request with `EXIT_NEGATIVE`, so retry until the command reaches the leader.
     let (code, stdout, stderr) = if expected_code == EXIT_NEGATIVE { run_with_retries(command) } else { run(command) };
 
@@ -93,7 +93,7 @@ pub(crate) fn last_message(log: &str, predicate: impl Fn(&str) -> bool) -> Optio
 }
 
 /// Wraps `command` in a shell that first runs `prelude`, such as `ulimit -n 64`.
-pub(crate) fn after(prelude: &str, command: &Command) -> Command {
+pub(crate) fn with_shell_prelude(prelude: &str, command: &Command) -> Command {
     let mut shell = Command::new("sh");
     shell.args(["-c", &format!("{prelude}; exec \"$0\" \"$@\"")]).arg(command.get_program()).args(command.get_args());
     shell
@@ -210,19 +210,19 @@ impl Cluster {
     /// Proposes `value` at a single-decree node, and returns the response as JSON.
     pub(crate) fn propose(&self, node: usize, value: &str) -> Value {
         let mut propose = paxos(&format!("propose --json --timeout 20s --to {} {value}", self.addresses[node - 1]));
-        serde_json::from_str(&answered(&mut propose)).unwrap()
+        serde_json::from_str(&succeeds_with_retries(&mut propose)).unwrap()
     }
 
     /// Asks a single-decree node which value has been chosen, and returns the response as JSON.
     pub(crate) fn learn(&self, node: usize) -> Value {
         let mut learn = paxos(&format!("learn --json --timeout 20s --from {}", self.addresses[node - 1]));
-        serde_json::from_str(&answered(&mut learn)).unwrap()
+        serde_json::from_str(&succeeds_with_retries(&mut learn)).unwrap()
     }
 }
 
 /// Returns the command lines of all running processes that mention `path`. The list is empty on systems without
 /// `/proc`.
-pub(crate) fn processes_of(path: &Path) -> Vec<String> {
+pub(crate) fn processes_mentioning(path: &Path) -> Vec<String> {
     let path = path.to_str().unwrap();
     let command_lines = std::fs::read_dir("/proc").into_iter().flatten().filter_map(|entry| {
         let bytes = std::fs::read(entry.ok()?.path().join("cmdline")).ok()?;
@@ -232,7 +232,7 @@ pub(crate) fn processes_of(path: &Path) -> Vec<String> {
 }
 
 /// Asserts that a command whose temporary files were in `temp_dir` has left no processes or files behind.
-pub(crate) fn nothing_is_left(temp_dir: &Path) {
-    assert_eq!(processes_of(temp_dir), Vec::<String>::new());
+pub(crate) fn assert_no_leftovers(temp_dir: &Path) {
+    assert_eq!(processes_mentioning(temp_dir), Vec::<String>::new());
     assert_eq!(std::fs::read_dir(temp_dir).unwrap().count(), 0, "a directory is left");
 }

@@ -17,7 +17,8 @@ use authority::{Authority, CA_EXTENSIONS, CLIENT_EXTENSIONS, LOCALHOST_EXTENSION
 use paxos_testbed::{WAIT_LIMIT, needs};
 
 use crate::support::{
-    Cluster, EXIT_FAILURE, EXIT_USAGE, Guard, answered, ends_with, eventually, paxos, run, run_with_retries,
+    Cluster, EXIT_FAILURE, EXIT_USAGE, Guard, assert_exit, eventually, paxos, run, run_with_retries,
+    succeeds_with_retries,
 };
 
 /// Starts a node, killing it first if it is running, and asserts that it becomes ready.
@@ -84,7 +85,7 @@ fn a_running_cluster_can_enable_tls_with_rolling_restarts() {
         }
 
         assert_eq!(run_ok(certs.with_cert("client", key_option)(cluster.kv_command("get colour"))), "blue\n");
-        ends_with(
+        assert_exit(
             &mut certs.with_cert("", key_option)(cluster.kv_command("get colour")),
             EXIT_FAILURE,
             &["accepts only TLS"],
@@ -142,7 +143,7 @@ fn both_sides_report_what_is_wrong_with_a_certificate() {
     let mut cluster = start_single_node(certs.with_cert("node", "--new-cluster --key secret"));
 
     let mut put_without_key = certs.with_cert("client", "")(cluster.kv_command("put a b"));
-    ends_with(&mut put_without_key, EXIT_FAILURE, &["the caller has no cluster key", "pass --key"]);
+    assert_exit(&mut put_without_key, EXIT_FAILURE, &["the caller has no cluster key", "pass --key"]);
 
     let config = format!("cluster = \"paxos\"\nkey = \"secret\"\n[peers]\n1 = \"{}\"", cluster.addresses[0]);
     certs.write("cluster.toml", &config);
@@ -274,8 +275,8 @@ fn a_rejected_peer_cannot_act_as_a_client_unless_the_client_ca_signed_it() {
         };
 
         run_ok(put_command("node", "node"));
-        ends_with(&mut put_command("other", "node"), EXIT_FAILURE, &["the caller's certificate has the common name"]);
-        ends_with(&mut put_command("node", "other"), EXIT_FAILURE, &["the node's certificate has the common name"]);
+        assert_exit(&mut put_command("other", "node"), EXIT_FAILURE, &["the caller's certificate has the common name"]);
+        assert_exit(&mut put_command("node", "other"), EXIT_FAILURE, &["the node's certificate has the common name"]);
     }
 }
 
@@ -302,7 +303,7 @@ fn pem_files_are_read_in_the_formats_that_people_save_them_in() {
     certs.issue("middle", "ca", CA_EXTENSIONS, VALID_YEARS);
     certs.openssl("genrsa -out own.key 2048");
     certs.sign("own", "middle", CLIENT_EXTENSIONS, VALID_YEARS);
-    ends_with(&mut put_command(), EXIT_FAILURE, &["Any intermediate certificates must follow"]);
+    assert_exit(&mut put_command(), EXIT_FAILURE, &["Any intermediate certificates must follow"]);
 
     // Returns a file's PEM text with a byte order mark, trailing spaces and CRLF line endings.
     let windows_style = |file| {
@@ -314,7 +315,7 @@ fn pem_files_are_read_in_the_formats_that_people_save_them_in() {
     for conversion in ["pkcs8 -topk8 -nocrypt", "pkey -traditional"] {
         certs.openssl(&format!("{conversion} -in rsa.key -out own.key"));
         certs.write("own.key", &windows_style("own.key"));
-        answered(&mut put_command());
+        succeeds_with_retries(&mut put_command());
     }
 
     // One file mixes Latin-1 text before the first certificate with UTF-16 for the second.
@@ -325,7 +326,7 @@ fn pem_files_are_read_in_the_formats_that_people_save_them_in() {
         format!("\u{feff}Z\u{fc}rich\n{middle_pem}").encode_utf16().flat_map(u16::to_le_bytes).collect();
     fs::write(certs.path("own.pem"), [b"friendlyName: Z\xfcrich\n", own_pem.as_bytes(), &utf16_bytes].concat())
         .unwrap();
-    answered(&mut put_command());
+    succeeds_with_retries(&mut put_command());
 
     // Key files that can't be used get a specific error.
     for (command, cause) in [
@@ -336,15 +337,15 @@ fn pem_files_are_read_in_the_formats_that_people_save_them_in() {
         ("x509 -in ca.pem", "no complete private key"),
     ] {
         certs.openssl(&format!("{command} -out own.key"));
-        ends_with(&mut put_command(), EXIT_FAILURE, &[cause]);
+        assert_exit(&mut put_command(), EXIT_FAILURE, &[cause]);
     }
 
     // etcdctl uses `--key` for the private key, but here that option is the cluster key.
     let with_etcdctl_options = certs.with_cert("", "--cert client.pem --key client.key --cacert ca.pem");
-    ends_with(&mut with_etcdctl_options(cluster.kv_command("status")), EXIT_FAILURE, &["use --key-file"]);
+    assert_exit(&mut with_etcdctl_options(cluster.kv_command("status")), EXIT_FAILURE, &["use --key-file"]);
 
     let mut node = paxos("node --id 1 --peers 1=127.0.0.1:0 --client-cert-auth --data");
-    ends_with(node.arg(certs.path("n1")), EXIT_USAGE, &["--cert-file is missing"]);
+    assert_exit(node.arg(certs.path("n1")), EXIT_USAGE, &["--cert-file is missing"]);
 }
 
 /// Exit code 4 lets a service manager restart the node, which helps if a file is missing or only partly written. A
@@ -375,7 +376,7 @@ fn a_node_exits_with_4_if_its_tls_files_may_be_incomplete() {
             None => fs::remove_file(certs.path(file)).unwrap(),
         }
 
-        ends_with(&mut node_command(), code, &[cause]);
+        assert_exit(&mut node_command(), code, &[cause]);
         certs.write(file, &original);
     }
 }
@@ -410,7 +411,7 @@ fn a_node_explains_why_a_certificate_is_unsupported() {
             "x509 -req -in client.csr -CA {signer}.pem -CAkey {signer}.key -set_serial 1 -out client.pem \
              -extfile {options}"
         ));
-        ends_with(
+        assert_exit(
             &mut certs.with_cert("client", "")(cluster.kv_command("put a b")),
             EXIT_FAILURE,
             &["rejected the certificate"],

@@ -26,17 +26,17 @@ use std::{fs, path::Path, process::Command};
 
 use serde_json::Value;
 
-use crate::support::{nothing_is_left, run};
+use crate::support::{assert_no_leftovers, run};
 
 /// Runs the transcript `name` in a new temporary directory.
-pub(crate) fn follow(name: &str) {
-    follow_in(tempfile::tempdir().unwrap().path(), name, &[]);
+pub(crate) fn run_transcript(name: &str) {
+    run_transcript_in(tempfile::tempdir().unwrap().path(), name, &[]);
 }
 
 /// Runs the transcript `name` in `work_dir`, with `variables` added to the environment.
 ///
 /// The commands create their temporary files in `work_dir/tmp`, and must not leave any files or processes there.
-pub(crate) fn follow_in(work_dir: &Path, name: &str, variables: &[(&str, &str)]) {
+pub(crate) fn run_transcript_in(work_dir: &Path, name: &str, variables: &[(&str, &str)]) {
     let text = fs::read_to_string(format!("tests/transcripts/{name}.txt")).unwrap();
     let (prelude, steps) = text.split_once("\n$ ").expect("a command");
     let continuation_lines =
@@ -74,7 +74,7 @@ pub(crate) fn follow_in(work_dir: &Path, name: &str, variables: &[(&str, &str)])
         }
     }
 
-    nothing_is_left(&temp_dir);
+    assert_no_leftovers(&temp_dir);
 }
 
 /// Whether a command's exit code and output meet the expectation `KIND TEXT`. A `kind` that isn't a keyword is a path

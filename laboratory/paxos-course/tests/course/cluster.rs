@@ -13,8 +13,8 @@ use std::{env, fs, path::Path, process::Command, thread};
 use paxos_lab_log::{Rules, Wrong};
 
 use crate::{
-    support::{Guard, eventually, paxos, processes_of, succeeds},
-    transcript::follow_in,
+    support::{Guard, eventually, paxos, processes_mentioning, succeeds},
+    transcript::run_transcript_in,
 };
 
 /// Runs the commands in `tests/transcripts/cluster.txt` and checks their output.
@@ -24,9 +24,9 @@ fn the_solutions_pass_and_incorrect_rules_fail() {
     let temp_dir = tempfile::tempdir().expect("a folder");
     let fake_cargo = install_fake_cargo(temp_dir.path());
 
-    follow_in(temp_dir.path(), "cluster", &[("CARGO", &fake_cargo)]);
+    run_transcript_in(temp_dir.path(), "cluster", &[("CARGO", &fake_cargo)]);
 
-    assert_eq!(processes_of(temp_dir.path()), [""; 0]);
+    assert_eq!(processes_mentioning(temp_dir.path()), [""; 0]);
 }
 
 #[test]
@@ -39,7 +39,7 @@ fn no_node_outlives_the_command() {
     // The command handles SIGINT and exits with code 4. After SIGKILL, it has no exit code.
     for (signal, expected_code) in [("INT", Some(4)), ("KILL", None)] {
         let mut cluster = Guard::spawn(&mut command);
-        let node_count = || processes_of(&temp_dir.path().join("node")).len();
+        let node_count = || processes_mentioning(&temp_dir.path().join("node")).len();
         while !cluster.line().expect("the nodes start").starts_with("n3 starts") {}
         eventually("three nodes run", || node_count() == 3);
 

@@ -16,8 +16,8 @@ use paxos_testbed::Guard;
 use serde_json::{Value, json};
 
 use crate::{
-    support::{ends_with, paxos},
-    transcript::follow_in,
+    support::{assert_exit, paxos},
+    transcript::run_transcript_in,
 };
 
 #[test]
@@ -34,7 +34,7 @@ fn a_student_passes_a_lab_and_a_teacher_grades_it() {
         ("USUAL_HOME", default_home),
     ];
 
-    let run_transcript = |name| follow_in(temp_dir.path(), name, &variables);
+    let run_transcript = |name| run_transcript_in(temp_dir.path(), name, &variables);
 
     run_transcript("lab_begin");
     run_transcript("lab_copy");
@@ -90,7 +90,7 @@ fn check_verdict_ignores_environment(dir: &Path) {
         let mut command = student_command(dir, arguments);
         command.env("CARGO_PKG_NAME", "paxos-quick").env("CARGO_MANIFEST_DIR", &package);
         command.envs(["CARGO_BUILD_BUILD_DIR", "CARGO_TARGET_DIR"].map(|name| (name, &elsewhere)));
-        ends_with(command.env("RUSTFLAGS", "-D warnings"), exit_code, &[])
+        assert_exit(command.env("RUSTFLAGS", "-D warnings"), exit_code, &[])
     };
 
     let lab_folder = dir.join("paxos-labs");
@@ -137,7 +137,7 @@ fn check_cluster_with_real_build(dir: &Path) {
         fs::remove_file(answer.expect("an answer").path()).expect("a file");
     }
 
-    let run_lab = |arguments, exit_code| ends_with(&mut student_command(dir, arguments), exit_code, &[]);
+    let run_lab = |arguments, exit_code| assert_exit(&mut student_command(dir, arguments), exit_code, &[]);
     run_lab("lab cluster --solutions --patience 120", 0);
     run_lab("lab next once", 0);
     assert!(run_lab("lab cluster --solutions --patience 120", 1).contains("was executed more than once"));
@@ -175,5 +175,5 @@ fn check_page_uses_student_rule(dir: &Path) {
     assert!(initial_state["script"].as_str().is_some_and(|script| !script.contains("mutant")), "{initial_state}");
 
     // The student can check the next answer while the page is open.
-    ends_with(&mut student_command(dir, "lab check"), 1, &[]);
+    assert_exit(&mut student_command(dir, "lab check"), 1, &[]);
 }

@@ -13,7 +13,7 @@ use std::{
 use clap::Arg;
 
 use super::{all_commands, cli_definition, parse, value_name, value_validator};
-use crate::support::{Guard, after, answered, paxos, succeeds};
+use crate::support::{Guard, paxos, succeeds, succeeds_with_retries, with_shell_prelude};
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: a limit for the memory")]
@@ -54,7 +54,7 @@ fn set_up(directory: &Path) -> (Guard, String) {
     let address = ready_event["address"].as_str().unwrap().to_owned();
 
     // Create a backup, a recorded run, the totals of a sweep, and a table of round-trip times.
-    answered(paxos(&format!("backup backup --to {address}")).current_dir(directory));
+    succeeds_with_retries(paxos(&format!("backup backup --to {address}")).current_dir(directory));
     succeeds(paxos("sim basic --seed 1 --steps 9 --record run").current_dir(directory));
     succeeds(paxos("sweep basic --seeds 0..1 --out sweep").current_dir(directory));
     fs::write(directory.join("trips"), "a,b,1\na,c,1\nb,c,1\n").unwrap();
@@ -101,7 +101,7 @@ fn arguments_with_value(base_arguments: &str, option: &Arg, value: &str) -> Vec<
 fn find_panic(parent: &Path, path: &str, arguments: &[String]) -> Option<String> {
     let directory = tempfile::tempdir_in(parent).unwrap().keep();
     let limit_memory = "ulimit -d 4000000"; // in KiB
-    let mut command = after(limit_memory, paxos(path).args(arguments));
+    let mut command = with_shell_prelude(limit_memory, paxos(path).args(arguments));
     command.current_dir(&directory).env("TMPDIR", &directory).env("CARGO", "no-cargo-in-tests").stdin(Stdio::null());
     let log = directory.with_extension("log");
     let mut process = Guard::spawn(command.stderr(File::create(&log).unwrap()));

@@ -15,7 +15,7 @@ use super::{
     authority::{Authority, CA_EXTENSIONS, CLIENT_EXTENSIONS, LOCALHOST_EXTENSIONS, NODE_EXTENSIONS, VALID_YEARS},
     run_ok, start_single_node, wait_for_log, wait_for_metric,
 };
-use crate::support::{EXIT_FAILURE, ends_with, paxos};
+use crate::support::{EXIT_FAILURE, assert_exit, paxos};
 
 /// Whether the node has rejected the latest change to its TLS files.
 const RENEWAL_REJECTED_METRIC: &str = "paxos_certificate_renewal_refused";
@@ -239,7 +239,7 @@ fn an_expired_certificate_fails_new_connections_but_not_open_ones() {
 
     wait_for_log(&cluster, 1, "node.pem expired at");
     let mut put = certs.with_cert("client", "")(cluster.kv_command("put a b"));
-    ends_with(&mut put, EXIT_FAILURE, &["the node's certificate expired at"]);
+    assert_exit(&mut put, EXIT_FAILURE, &["the node's certificate expired at"]);
 
     // Unlike the store's client, this one never reconnects, so the reply must come over the original connection.
     let reply = open_client.ask(&Ask::Status, Instant::now() + WAIT_LIMIT);
