@@ -1,9 +1,9 @@
 //! Wraps a student's node as a [`Process`] that has the same requests, outputs and timers as the workspace's other
 //! logs.
 //!
-//! Messages and records are serialised to bytes. Timers need more care, because drivers know only a few timers with
-//! fixed durations. However, `Timer::Lease` carries a number, so the adapter maps each of the student's timers to a
-//! lease timer and encodes the duration in that number.
+//! Messages and records are serialised to bytes. Timers need more care, because the *drivers* that run a process know
+//! only a few timers with fixed durations. However, `Timer::Lease` carries a number, so the adapter maps each of the
+//! student's timers to a lease timer and encodes the duration in that number.
 
 use std::{
     any::type_name,
@@ -71,7 +71,7 @@ impl Adapter {
     #[must_use]
     pub fn length(timer: Timer) -> Option<RangeInclusive<Duration>> {
         let Timer::Lease(number) = timer else { return None };
-        let duration_at = |shift: u32| Duration::from_millis(number >> shift & MAX_TIMER_MS);
+        let duration_at = |shift: u32| Duration::from_millis((number >> shift) & MAX_TIMER_MS);
         Some(duration_at(DURATION_BITS)..=duration_at(0))
     }
 
@@ -105,11 +105,12 @@ impl Adapter {
         let count_sends = |out: &EffectsOf<Self>| out.sends.len() + out.sends_after_sync.len();
         let initial_sends = count_sends(out);
 
-        for _ in 0..1_000 {
+        for _ in 0..MAX_FORCED_TIMEOUTS {
             let Some(timer) = self.node.as_ref().and_then(|node| node.longest_timer()) else { return };
             if self.leads || count_sends(out) != initial_sends {
                 return;
             }
+
             out.cancel_timer(timer);
             self.step(Event::Timeout(timer), out);
         }
@@ -143,7 +144,9 @@ impl Process for Adapter {
 
         let first_new_record = out.records.len();
         let delivered = node.step(event, out);
+
         self.records.extend_from_slice(&out.records[first_new_record..]);
+
         for command in delivered {
             out.emit(Output::Chosen { slot: self.next_slot, value: Entry::Command(command) });
             self.next_slot = self.next_slot.next();
@@ -190,6 +193,30 @@ struct TypedNode<N: Node> {
     free_indexes: Vec<u64>,
 }
 
+impl<N: Node> TypedNode<N> {
+    /// Removes the driver's `timer` and returns the node's name for it, or `None` if it isn't pending.
+    fn take_fired_timer(&mut self, timer: Timer) -> Option<N::Timer> {
+        let (name, _) = self.timers.extract_if(.., |_, pending| *pending == timer).next()?;
+        self.free_indexes.push(timer_index(timer));
+        Some(name)
+    }
+
+    /// Cancels the timer `name` if it is pending, and sets it again if the node requested a `range_ms`.
+    fn update_timer(&mut self, name: N::Timer, range_ms: Option<RangeInclusive<u64>>, out: &mut EffectsOf<Adapter>) {
+        if let Some(old_timer) = self.timers.remove(&name) {
+            self.free_indexes.push(timer_index(old_timer));
+            out.cancel_timer(old_timer);
+        }
+
+        if let Some(range_ms) = range_ms {
+            let index = self.free_indexes.pop().unwrap_or(self.timers.len() as u64);
+            let timer = encode_timer(index, range_ms);
+            self.timers.insert(name, timer);
+            out.set_timer(timer);
+        }
+    }
+}
+
 impl<N: Node> ErasedNode for TypedNode<N> {
     fn replay(&mut self, record: &Bytes) {
         self.node.replay(decode(record));
@@ -200,12 +227,7 @@ impl<N: Node> ErasedNode for TypedNode<N> {
             Event::Start => Some(Event::Start),
             Event::Receive { from, message } => Some(Event::Receive { from, message: decode(&message) }),
             Event::Request(Request::Propose(command)) => Some(Event::Request(command)),
-            Event::Timeout(timer) => {
-                self.timers.extract_if(.., |_, pending| *pending == timer).next().map(|(name, _)| {
-                    self.free_indexes.push(timer_index(timer));
-                    Event::Timeout(name)
-                })
-            }
+            Event::Timeout(timer) => self.take_fired_timer(timer).map(Event::Timeout),
             Event::Request(_) => None,
         };
         let Some(event) = event else { return Vec::new() };
@@ -218,20 +240,8 @@ impl<N: Node> ErasedNode for TypedNode<N> {
         out.sends_after_sync.extend(node_out.effects.sends_after_sync.into_iter().map(encode_outgoing));
         out.records.extend(node_out.effects.records.iter().map(encode));
 
-        for (name, range) in node_out.timers {
-            if let Some(old_timer) = self.timers.remove(&name) {
-                self.free_indexes.push(timer_index(old_timer));
-                out.cancel_timer(old_timer);
-            }
-            if let Some((min_ms, max_ms)) = range.map(RangeInclusive::into_inner) {
-                let index = self.free_indexes.pop().unwrap_or(self.timers.len() as u64);
-                // From the high bits to the low ones, the number holds the index, the minimum and the maximum.
-                let timer = Timer::Lease(
-                    (index << DURATION_BITS | min_ms.min(MAX_TIMER_MS)) << DURATION_BITS | max_ms.min(MAX_TIMER_MS),
-                );
-                self.timers.insert(name, timer);
-                out.set_timer(timer);
-            }
+        for (name, range_ms) in node_out.timers {
+            self.update_timer(name, range_ms, out);
         }
 
         node_out.effects.outputs
@@ -248,6 +258,14 @@ impl<N: Node> ErasedNode for TypedNode<N> {
     fn longest_timer(&self) -> Option<Timer> {
         self.timers.values().copied().max_by_key(|timer| Adapter::length(*timer).map(|length| *length.end()))
     }
+}
+
+/// Builds a driver's timer. From the high bits to the low ones, its number holds the index, the minimum duration and
+/// the maximum duration.
+fn encode_timer(index: u64, range_ms: RangeInclusive<u64>) -> Timer {
+    let min_ms = (*range_ms.start()).min(MAX_TIMER_MS);
+    let max_ms = (*range_ms.end()).min(MAX_TIMER_MS);
+    Timer::Lease((index << (2 * DURATION_BITS)) | (min_ms << DURATION_BITS) | max_ms)
 }
 
 /// Returns the part of a timer's number that distinguishes it from other timers with the same duration.
@@ -281,3 +299,5 @@ pub(crate) const ENCODING_ERROR: &str = "cannot be serialised and then deseriali
 const DURATION_BITS: u32 = 20;
 /// The longest duration that fits in these bits, about 17 minutes.
 const MAX_TIMER_MS: u64 = (1 << DURATION_BITS) - 1;
+/// The most timeouts that [`Adapter::campaign`] fires before it gives up.
+const MAX_FORCED_TIMEOUTS: usize = 1_000;

@@ -1,4 +1,5 @@
-//! Draws the most important events of a failed run as a space-time diagram in SVG.
+//! Draws the most important events of a failed run as a space-time diagram in SVG, with one vertical timeline per node
+//! and one row per event.
 //!
 //! A student's messages can be of any length, so their text goes in a separate column where it can't cover the arrows.
 
@@ -16,42 +17,41 @@ use crate::{
 
 /// Returns the contents of the SVG file.
 pub(crate) fn draw(trace: &Trace, nodes: NodeSet, failure: &Failure) -> String {
-    let line_count = TARGET_ROWS.max(trace.decisive_lines(failure).len() + TARGET_ROWS / 2);
-    let mut positions: BTreeSet<usize> = trace.lines_by_importance(failure).into_iter().take(line_count).collect();
-    let conflict = trace.conflicting_deliveries(failure);
-    // An arrow starts at the event that sent its message, so draw these events too.
-    positions.extend(positions.clone().into_iter().filter_map(|position| trace.lines[position].cause));
+    let positions = select_lines(trace, failure);
+    let conflicting_deliveries = trace.conflicting_deliveries(failure);
 
-    let mut canvas =
-        Canvas { text_x: column_x(NodeId(nodes.len() as u8)) + MARGIN, bottom: LINE_HEIGHT, ..Canvas::default() };
-    let unit = trace.clock.unit();
-    canvas.add_row(
-        "note",
-        &format!("…7 means that 7 events are omitted. Times are in {unit}. ↺ is a message from a node to itself."),
-    );
+    let last_node = NodeId(nodes.len() as u8);
+    let mut canvas = Canvas { text_x: column_x(last_node) + MARGIN, bottom: LINE_HEIGHT, ..Canvas::default() };
+    let unit = trace.clock.unit_name();
+    let legend =
+        format!("…7 means that 7 events are omitted. Times are in {unit}. ↺ is a message from a node to itself.");
+    canvas.add_row("note", &legend);
 
     let mut y_by_position = BTreeMap::new();
-    let mut down = NodeSet::EMPTY;
+    let mut crashed_nodes = NodeSet::EMPTY;
     let mut next_position = 0;
     for position in positions {
         let line = &trace.lines[position];
         let top = canvas.bottom;
+
         let class = if line.event.is_fault() { "bad" } else { "" };
         let text = gap_marker(position - next_position) + &trace.format_line(position, NodeSet::only(line.node));
-        let y = match conflict.iter().position(|delivery| *delivery == position) {
-            Some(note) => canvas.add_conflict_row(line.node, &format!("{text}   ◀ {}", CONFLICT_NOTES[note])),
+        let y = match conflicting_deliveries.iter().position(|delivery| *delivery == position) {
+            Some(index) => canvas.add_conflict_row(line.node, &format!("{text}   ◀ {}", CONFLICT_NOTES[index])),
             None => canvas.add_row(class, &text),
         };
+
         let sent_y = line.cause.and_then(|cause| y_by_position.get(&cause).copied()).unwrap_or(top);
         canvas.add_event(line, sent_y, y);
 
+        // Extend the timelines through this row. A crashed node's timeline is dashed.
         match line.event {
-            TraceEvent::Crashed(_) => down = down.with(line.node),
-            TraceEvent::Lost(..) | TraceEvent::Fault(_) => {}
-            _ => down = down.without(line.node),
+            TraceEvent::Crashed(_) => crashed_nodes = crashed_nodes.with(line.node),
+            TraceEvent::Lost { .. } | TraceEvent::Fault(_) => {}
+            _ => crashed_nodes = crashed_nodes.without(line.node),
         }
         for node in nodes {
-            let class = if down.contains(node) { "down" } else { "up" };
+            let class = if crashed_nodes.contains(node) { "down" } else { "up" };
             _ = writeln!(canvas.shapes, "<path class=\"{class}\" d=\"M{},{top} V{}\"/>", column_x(node), canvas.bottom);
         }
 
@@ -63,15 +63,18 @@ pub(crate) fn draw(trace: &Trace, nodes: NodeSet, failure: &Failure) -> String {
     for node in nodes {
         canvas.add_symbol(column_x(node), LINE_HEIGHT + LINE_HEIGHT / 2, &node.to_string());
     }
+    canvas.into_svg()
+}
 
-    let Canvas { text_x, bottom, stripes, shapes, labels } = canvas;
-    let width = text_x + CHARS_PER_LINE * CHAR_WIDTH + MARGIN;
-    let height = bottom + LINE_HEIGHT;
-    format!(
-        "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width}\" height=\"{height}\" viewBox=\"0 0 {width} {height}\" \
-         role=\"img\">\n<style>{STYLE}</style>\n<rect width=\"100%\" height=\"100%\" fill=\"#fff\"/>\n{}{shapes}{labels}</svg>\n",
-        stripes.into_iter().step_by(2).collect::<String>()
-    )
+/// Returns the positions of the trace lines to draw.
+fn select_lines(trace: &Trace, failure: &Failure) -> BTreeSet<usize> {
+    let line_count = TARGET_ROWS.max(trace.decisive_lines(failure).len() + TARGET_ROWS / 2);
+    let mut positions: BTreeSet<usize> = trace.lines_by_importance(failure).into_iter().take(line_count).collect();
+
+    // An arrow starts at the event that sent its message, so draw these events too.
+    let causes: Vec<usize> = positions.iter().filter_map(|position| trace.lines[*position].cause).collect();
+    positions.extend(causes);
+    positions
 }
 
 /// A drawing under construction. Coordinates are in pixels.
@@ -88,15 +91,17 @@ struct Canvas {
 }
 
 impl Canvas {
-    /// Adds a row of text, wrapped to at most two lines, and returns the vertical centre of its first line.
+    /// Adds a row of text with the CSS `class`, wrapped to at most two lines. Returns the vertical centre of its first
+    /// line.
     fn add_row(&mut self, class: &str, text: &str) -> usize {
         let top = self.bottom;
         let chars = truncate(text, 2 * CHARS_PER_LINE - INDENT_CHARS).chars().collect::<Vec<_>>();
         let (first_line, second_line) = chars.split_at(chars.len().min(CHARS_PER_LINE));
 
-        for (indent, part) in
-            [(0, first_line), (INDENT_CHARS, second_line)].into_iter().filter(|(_, part)| !part.is_empty())
-        {
+        for (indent, part) in [(0, first_line), (INDENT_CHARS, second_line)] {
+            if part.is_empty() {
+                continue;
+            }
             let x = self.text_x + indent * CHAR_WIDTH;
             let y = self.bottom + LINE_HEIGHT / 2;
             let text = escape_xml(&String::from_iter(part));
@@ -104,8 +109,8 @@ impl Canvas {
             self.bottom += LINE_HEIGHT;
         }
 
-        self.stripes
-            .push(format!("<rect y=\"{top}\" width=\"100%\" height=\"{}\" fill=\"#f3f5f7\"/>\n", self.bottom - top));
+        let height = self.bottom - top;
+        self.stripes.push(format!("<rect y=\"{top}\" width=\"100%\" height=\"{height}\" fill=\"#f3f5f7\"/>\n"));
         top + LINE_HEIGHT / 2
     }
 
@@ -125,15 +130,15 @@ impl Canvas {
                 _ = writeln!(self.shapes, "<path class=\"arrow\" d=\"M{from_x},{sent_y} L{x},{y}\"/>");
                 if from_x < x { "▸" } else { "◂" }
             }
-            TraceEvent::Lost(packet, _) => {
+            TraceEvent::Lost { packet, .. } => {
                 let from_x = column_x(packet.from);
-                let halfway = column_x(packet.from).midpoint(x);
+                let halfway = from_x.midpoint(x);
                 _ = writeln!(self.shapes, "<path class=\"lost\" d=\"M{from_x},{sent_y} L{halfway},{y}\"/>");
                 return self.add_symbol(halfway, y, "×");
             }
             TraceEvent::Fault(_) => return,
             TraceEvent::Arrived(..) => "↺",
-            TraceEvent::Started(_) => "○",
+            TraceEvent::Started { .. } => "○",
             TraceEvent::Requested(_) => "●",
             TraceEvent::TimerFired(_) => "◷",
             TraceEvent::Wrote(_) | TraceEvent::Synced => "▣",
@@ -146,11 +151,24 @@ impl Canvas {
     fn add_symbol(&mut self, x: usize, y: usize, symbol: &str) {
         _ = writeln!(self.labels, "<text class=\"mark\" x=\"{x}\" y=\"{y}\">{symbol}</text>");
     }
+
+    fn into_svg(self) -> String {
+        let Self { text_x, bottom, stripes, shapes, labels } = self;
+        let width = text_x + CHARS_PER_LINE * CHAR_WIDTH + MARGIN;
+        let height = bottom + LINE_HEIGHT;
+        let background: String = stripes.into_iter().step_by(2).collect();
+
+        format!(
+            "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width}\" height=\"{height}\" \
+             viewBox=\"0 0 {width} {height}\" role=\"img\">\n<style>{STYLE}</style>\n\
+             <rect width=\"100%\" height=\"100%\" fill=\"#fff\"/>\n{background}{shapes}{labels}</svg>\n"
+        )
+    }
 }
 
 /// Returns the horizontal position of a node's timeline.
 fn column_x(node: NodeId) -> usize {
-    MARGIN + 70 * usize::from(node.0 - 1)
+    MARGIN + COLUMN_WIDTH * usize::from(node.0 - 1)
 }
 
 /// Escapes text for XML, which forbids control characters, U+FFFE and U+FFFF.
@@ -174,5 +192,6 @@ const INDENT_CHARS: usize = 16;
 
 // Sizes in pixels.
 const CHAR_WIDTH: usize = 7;
+const COLUMN_WIDTH: usize = 70;
 const LINE_HEIGHT: usize = 20;
 const MARGIN: usize = 30;

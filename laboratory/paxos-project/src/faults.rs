@@ -1,8 +1,10 @@
 //! Generates the commands and faults of a timed run from a seed.
 //!
-//! Purely random faults rarely expose a safety bug, which takes several events in a particular order. Most plans
-//! therefore consist of *episodes*, short scenarios that each target one rule of the protocol. These plans also test
+//! Purely random faults rarely expose a safety bug, which takes several events in a particular order. Most runs
+//! therefore consist of *episodes*, short scenarios that each target one rule of the protocol. These runs also test
 //! progress. `search.rs` finds the bugs that no episode anticipates.
+//!
+//! Episodes refer to *roles* such as `A`, which are mapped to nodes as the run goes. `step.rs` describes each step.
 
 use paxos_process::{NodeId, NodeSet};
 
@@ -11,7 +13,7 @@ use crate::{
     step::{
         Loss,
         Moment::{Elected, HasLeader, Proposed, Responded, Written},
-        Role, Roles, Step,
+        Rates, Role, Roles, Step,
         Step::{
             BindLeader, Crash, Cut, CutOneWay, FaultRates, FireTimers, Heal, Hold, Release, Restart, Submit, SyncTime,
             Until, Wait,
@@ -20,12 +22,13 @@ use crate::{
     },
 };
 
-/// Returns the nodes and the steps of the run with this seed.
-pub(crate) fn generate_steps(stage: Stage, has_bare_majority: bool, seed: u64) -> (NodeSet, Vec<Step>) {
+/// Returns the nodes and the steps of the run with this seed. If `ends_with_bare_majority` is true, a last episode
+/// prepares for the crash of the [`roles_left_down`].
+pub(crate) fn generate_steps(stage: Stage, ends_with_bare_majority: bool, seed: u64) -> (NodeSet, Vec<Step>) {
     let nodes = NodeSet::first(if stage == Stage::Economy || random(&[seed]).is_multiple_of(2) { 3 } else { 5 });
     let mut generator = Generator { seed, pick_count: 0, roles: nodes, steps: Vec::new() };
 
-    let episodes: &[fn(&mut Generator)] = match stage {
+    let episodes: &[Episode] = match stage {
         Stage::Agree => &[Generator::command_burst, Generator::slow_followers],
         Stage::FailOver => {
             &[Generator::crash_after_response, Generator::crash_in_burst, Generator::crash_at_random_time]
@@ -51,18 +54,24 @@ pub(crate) fn generate_steps(stage: Stage, has_bare_majority: bool, seed: u64) -
 
     // In stage 2, each episode crashes one node for good, and a majority must survive.
     let max_episodes = if stage == Stage::FailOver { nodes.len() as u64 / 2 } else { 3 };
-    for _ in 0..=generator.pick_below(max_episodes) {
+    let episode_count = 1 + generator.pick_below(max_episodes);
+    for _ in 0..episode_count {
         generator.add([Until(HasLeader), BindLeader(A)]);
+
+        // Two in three episodes start after the leader has handled another command.
         if generator.pick_below(3) != 0 {
             let delay = generator.pick_below(150);
             generator.add([Submit(A), Until(Responded), Wait(delay), BindLeader(A)]);
         }
-        generator.one_of(episodes)(&mut generator);
+
+        let episode = generator.one_of(episodes);
+        episode(&mut generator);
     }
 
-    if has_bare_majority {
+    if ends_with_bare_majority {
         generator.add([Until(HasLeader), BindLeader(A)]);
-        generator.one_of::<fn(&mut Generator)>(&[Generator::command_burst, Generator::long_stale_log])(&mut generator);
+        let last_episode = generator.one_of::<Episode>(&[Generator::command_burst, Generator::long_stale_log]);
+        last_episode(&mut generator);
     }
     (nodes, generator.steps)
 }
@@ -76,6 +85,10 @@ pub(crate) fn roles_left_down(nodes: NodeSet) -> Roles {
 const A: Role = NodeId(1);
 const B: Role = NodeId(2);
 const C: Role = NodeId(3);
+
+const SLOW_SYNC_MS: u64 = 80;
+
+type Episode = fn(&mut Generator);
 
 /// Builds a plan's steps by appending episodes.
 struct Generator {
@@ -92,27 +105,21 @@ impl Generator {
         for _ in 0..2 + self.pick_below(5) {
             let any_role = self.pick_role();
             let delay = self.pick_below(4);
-            let to = self.one_of(&[A, A, A, any_role]);
-            self.add([Submit(to), Wait(delay)]);
+            let recipient = self.one_of(&[A, A, A, any_role]);
+            self.add([Submit(recipient), Wait(delay)]);
         }
     }
 
     /// Delays a proposal to all but a minority, so the leader has to wait.
     fn slow_followers(&mut self) {
-        self.add([Hold(set([A]), self.all_but(self.minority_with_leader())), Submit(A), Wait(30), Release]);
+        self.add([Hold(roles_of([A]), self.all_but(self.minority_with_leader())), Submit(A), Wait(30), Release]);
     }
 
     /// Crashes the leader after a bare majority has voted. The next leader may come from outside that majority.
     fn crash_after_response(&mut self) {
         let non_voters = self.all_but(self.majority_with_leader());
-        self.add([
-            Hold(set([A]), non_voters),
-            Submit(A),
-            Until(Responded),
-            Crash(A, Loss::All),
-            Release,
-            Until(Elected),
-        ]);
+        self.add([Hold(roles_of([A]), non_voters), Submit(A), Until(Responded)]);
+        self.add([Crash(A, Loss::All), Release, Until(Elected)]);
     }
 
     /// Crashes the leader with two commands in flight, and loses the earlier one.
@@ -122,6 +129,7 @@ impl Generator {
 
     fn crash_at_random_time(&mut self) {
         self.command_burst();
+
         let delay = self.pick_below(12);
         let any_role = self.pick_role();
         let loss = self.pick_loss();
@@ -130,11 +138,12 @@ impl Generator {
     }
 
     fn unreliable_network(&mut self) {
-        let rates = [(); 3].map(|()| self.one_of(&[0, 10, 30, 60]));
-        self.add([FaultRates(rates)]);
+        let [lost, duplicated, late] = [(); 3].map(|()| self.one_of(&[0, 10, 30, 60]));
+        self.add([FaultRates(Rates { lost, duplicated, late })]);
         self.command_burst();
+
         let duration = self.pick_below(600);
-        self.add([Wait(duration), FaultRates([0; 3])]);
+        self.add([Wait(duration), FaultRates(Rates::NONE)]);
     }
 
     /// Cuts the leader off in a minority whose votes are duplicated. The majority elects another leader, and both
@@ -142,21 +151,18 @@ impl Generator {
     fn leader_in_minority(&mut self) {
         let minority = self.minority_with_leader();
         let delay = self.pick_below(300);
-        self.add([
-            Cut(minority, self.all_but(minority)),
-            FaultRates([0, 60, 0]),
-            Submit(A),
-            Until(Elected),
-            FaultRates([0; 3]),
-        ]);
+
+        self.add([Cut(minority, self.all_but(minority)), FaultRates(Rates { duplicated: 60, ..Rates::NONE })]);
+        self.add([Submit(A), Until(Elected), FaultRates(Rates::NONE)]);
         self.add([BindLeader(C), Submit(C), Until(Responded), Submit(A), Wait(delay), Heal]);
     }
 
     /// Gives `A` the longest log and the other nodes a newer one. Their leader is `C`, which will stay down.
     fn long_stale_log(&mut self) {
-        self.add([Cut(set([A]), self.all_but(set([A])))]);
+        self.add([self.isolate(A)]);
         let command_count = 1 + self.pick_below(5);
         self.add((0..command_count).flat_map(|_| [Submit(A), Wait(5)]));
+
         self.add([Until(Elected), BindLeader(C), Submit(C), Until(Responded), Wait(10)]);
     }
 
@@ -165,10 +171,11 @@ impl Generator {
         for _ in 0..2 + self.pick_below(3) {
             let small_group = self.pick_roles().with(A);
             let successor = self.pick_role();
-            let group = self.one_of(&[small_group, set([A])]);
+            let group = self.one_of(&[small_group, roles_of([A])]);
             let delay = self.pick_below(20);
+
             self.add([Heal, Cut(group, self.all_but(group)), Submit(A), Wait(delay), Heal]);
-            self.add([Cut(set([A]), self.all_but(set([A]))), FireTimers(successor), Until(Elected), BindLeader(A)]);
+            self.add([self.isolate(A), FireTimers(successor), Until(Elected), BindLeader(A)]);
         }
         self.add([Heal]);
     }
@@ -176,50 +183,30 @@ impl Generator {
     /// Delays the promises for one of `B`'s campaigns until its next campaign, after the others have chosen more
     /// commands.
     fn stale_promise(&mut self) {
-        let candidate = set([B]);
-        let others = self.all_but(set([B]));
-        self.add([
-            Hold(others, candidate),
-            FireTimers(B),
-            Wait(15),
-            CutOneWay(candidate, others),
-            Until(Elected),
-            BindLeader(A),
-        ]);
-        self.add([
-            Submit(A),
-            Until(Responded),
-            FireTimers(B),
-            FireTimers(B),
-            Wait(3),
-            Release,
-            Submit(B),
-            Heal,
-            Wait(50),
-        ]);
+        let candidate = roles_of([B]);
+        let others = self.all_but(candidate);
+
+        self.add([Hold(others, candidate), FireTimers(B), Wait(15)]);
+        self.add([CutOneWay(candidate, others), Until(Elected), BindLeader(A), Submit(A), Until(Responded)]);
+        self.add([FireTimers(B), FireTimers(B), Wait(3), Release, Submit(B), Heal, Wait(50)]);
     }
 
     /// Delays `B`'s vote for `A` until `A` leads again and proposes `C`'s value in the same slot.
     fn stale_vote(&mut self) {
-        let pair = set([A, B]);
-        let rival = set([C]);
-        self.add([Cut(pair, self.all_but(pair)), Hold(set([B]), set([A])), Submit(A), Wait(15)]);
-        self.add([Cut(set([B]), self.all_but(set([B]))), FireTimers(C), Until(Elected), BindLeader(C), Heal]);
-        self.add([
-            CutOneWay(self.all_but(set([B])), set([B])),
-            Cut(rival, self.all_but(set([A, C]))),
-            Submit(C),
-            Wait(60),
-        ]);
-        self.add([
-            FireTimers(A),
-            Until(Elected),
-            CutOneWay(set([A]), self.all_but(set([A, C]))),
-            Wait(15),
-            Release,
-            Wait(15),
-            Heal,
-        ]);
+        let pair = roles_of([A, B]);
+        let voter = roles_of([B]);
+        let bystanders = self.all_but(roles_of([A, C]));
+
+        // `A` proposes to `B` alone, whose vote is held back.
+        self.add([Cut(pair, self.all_but(pair)), Hold(voter, roles_of([A])), Submit(A), Wait(15)]);
+
+        // `C` takes over, and its proposal reaches only `A`.
+        self.add([self.isolate(B), FireTimers(C), Until(Elected), BindLeader(C), Heal]);
+        self.add([CutOneWay(self.all_but(voter), voter), Cut(roles_of([C]), bystanders), Submit(C), Wait(60)]);
+
+        // `A` campaigns again, and then the old vote arrives.
+        self.add([FireTimers(A), Until(Elected), CutOneWay(roles_of([A]), bystanders)]);
+        self.add([Wait(15), Release, Wait(15), Heal]);
     }
 
     fn random_network_faults(&mut self) {
@@ -231,14 +218,21 @@ impl Generator {
     /// Crashes all nodes right after a response, while some disks are slow. At first, only a majority restarts.
     fn power_cut(&mut self) {
         let some_roles = self.pick_roles();
-        let any_role = set([self.pick_role()]);
+        let one_role = roles_of([self.pick_role()]);
         let voters = self.majority_with_leader();
-        let slow_disks = self.one_of(&[self.roles, self.all_but(set([A])), set([A]), set([A]), some_roles]);
+        let slow_disks =
+            self.one_of(&[self.roles, self.all_but(roles_of([A])), roles_of([A]), roles_of([A]), some_roles]);
+
         // If only a bare majority has voted, every one of these votes must have reached a disk.
         let (unreached, late_starters) =
-            self.one_of(&[(NodeSet::EMPTY, any_role), (self.all_but(voters), voters.without(A))]);
+            self.one_of(&[(NodeSet::EMPTY, one_role), (self.all_but(voters), voters.without(A))]);
 
-        self.add([SyncTime(slow_disks, 80), CutOneWay(set([A]), unreached), Submit(A), Until(Responded)]);
+        self.add([
+            SyncTime(slow_disks, SLOW_SYNC_MS),
+            CutOneWay(roles_of([A]), unreached),
+            Submit(A),
+            Until(Responded),
+        ]);
         self.add(self.roles.iter().map(|role| Crash(role, Loss::All)));
         self.add([SyncTime(slow_disks, crate::bounds::SYNC), Heal, Wait(10)]);
 
@@ -249,30 +243,21 @@ impl Generator {
 
     /// A new leader with a slow disk proposes to `B` alone, crashes, and campaigns again while `B` is down.
     fn new_leader_restarts(&mut self) {
-        self.add([
-            SyncTime(set([C]), 80),
-            FireTimers(C),
-            Until(Elected),
-            BindLeader(A),
-            CutOneWay(set([A]), self.all_but(set([A, B]))),
-        ]);
+        self.add([SyncTime(roles_of([C]), SLOW_SYNC_MS), FireTimers(C), Until(Elected), BindLeader(A)]);
+
+        self.add([CutOneWay(roles_of([A]), self.all_but(roles_of([A, B])))]);
         self.add([Submit(A), Until(Proposed), Crash(A, Loss::None), Wait(10), Crash(B, Loss::All), Heal]);
+
         self.add([SyncTime(self.roles, crate::bounds::SYNC), Restart(A), FireTimers(A), Until(Elected)]);
         self.add([Submit(A), Until(Responded), Restart(B), Wait(100)]);
     }
 
-    /// Restarts the nodes that have elected a new leader, and lets them hear from the old leader first.
+    /// Restarts the nodes that have elected a new leader, and delivers the old leader's messages to them first.
     fn forgotten_promise(&mut self) {
-        let voters = self.all_but(set([A, B]));
-        self.add([
-            Cut(set([A]), self.all_but(set([A]))),
-            FireTimers(B),
-            Until(Elected),
-            BindLeader(B),
-            Hold(set([B]), voters),
-        ]);
+        let voters = self.all_but(roles_of([A, B]));
+        self.add([self.isolate(A), FireTimers(B), Until(Elected), BindLeader(B), Hold(roles_of([B]), voters)]);
         self.add(voters.iter().flat_map(|role| [Crash(role, Loss::None), Restart(role)]));
-        self.add([Submit(B), Heal, Cut(set([A]), set([B])), Submit(A), Wait(20), Release, Wait(20), Heal]);
+        self.add([Submit(B), Heal, Cut(roles_of([A]), roles_of([B])), Submit(A), Wait(20), Release, Wait(20), Heal]);
     }
 
     fn random_crashes(&mut self) {
@@ -282,6 +267,7 @@ impl Generator {
             let loss = self.pick_loss();
             let downtime = self.one_of(&[1, 20, 400]);
             let moment = self.one_of(&[Elected, Proposed, Written, Responded]);
+
             self.add([Submit(A), Until(moment), Crash(victim, loss), Wait(downtime), Restart(victim), BindLeader(A)]);
         }
     }
@@ -291,6 +277,7 @@ impl Generator {
         let role = self.pick_role();
         let group = self.pick_roles();
         let other_group = self.pick_roles();
+
         let faults = [
             Cut(group, self.all_but(group)),
             CutOneWay(group, other_group),
@@ -299,9 +286,15 @@ impl Generator {
             Heal,
             Release,
         ];
+
         let fault = self.one_of(&faults);
         let delay = self.one_of(&[0, 3, 10, 50, 300]);
         self.add([fault, Submit(role), Wait(delay)]);
+    }
+
+    /// Returns the step that cuts `role` off from all the others.
+    fn isolate(&self, role: Role) -> Step {
+        Cut(roles_of([role]), self.all_but(roles_of([role])))
     }
 
     /// The largest minority that contains `A`.
@@ -324,7 +317,7 @@ impl Generator {
 
     /// Picks one or two roles.
     fn pick_roles(&mut self) -> Roles {
-        set([self.pick_role(), self.pick_role()])
+        roles_of([self.pick_role(), self.pick_role()])
     }
 
     fn pick_loss(&mut self) -> Loss {
@@ -345,6 +338,6 @@ impl Generator {
     }
 }
 
-fn set<const N: usize>(roles: [Role; N]) -> Roles {
+fn roles_of<const N: usize>(roles: [Role; N]) -> Roles {
     roles.into_iter().collect()
 }

@@ -1,6 +1,11 @@
-//! The grader, which runs a stage's plans and shrinks a failing one to a short counterexample.
+//! The grader. It runs a stage's *plans* (sequences of commands and faults) and shrinks a failing one to a short
+//! counterexample.
+//!
+//! Every stage has timed runs made of *episodes*, the fault scenarios in `faults.rs`. Stages 3 and 4 add the untimed
+//! runs of `search.rs`. Budgets count *work*, measured in simulated events, so that they don't depend on the machine.
 
 use std::{
+    any::Any,
     iter,
     panic::catch_unwind,
     sync::{Arc, PoisonError, atomic::Ordering::Relaxed, mpsc::channel},
@@ -45,8 +50,23 @@ pub struct Failed {
 }
 
 impl Failed {
-    fn without_run(mistake: String, story: &str) -> Self {
-        Self { mistake, story: story.to_owned(), ..Self::default() }
+    fn without_run(description: String, advice: &str) -> Self {
+        Self { mistake: description, story: advice.to_owned(), ..Self::default() }
+    }
+
+    fn panicked(panic: &(dyn Any + Send)) -> Self {
+        let description = format!("your code panicked outside of a step{}", Watchdog::describe_panic(panic));
+        Self::without_run(description, "Check your types' `Drop` and `Deserialize`, which the grader also calls.")
+    }
+
+    /// Returns the verdict for a step that never finishes, with the plan that was running.
+    fn hung(watchdog: &Watchdog) -> Self {
+        let running_plan = watchdog.plan.lock().unwrap_or_else(PoisonError::into_inner);
+        let saved = running_plan.as_ref().map(|plan| format!("{plan}\n")).unwrap_or_default();
+
+        let advice =
+            "A replay of the run hangs in the same step, and the last event it prints is the one being handled.";
+        Self { saved, ..Self::without_run("a step of your node never finishes".to_owned(), advice) }
     }
 }
 
@@ -73,17 +93,14 @@ impl Judge {
     /// Returns the verdict if a run fails or too few runs complete. If `shrink` is true, the verdict describes a
     /// shorter run with the same kind of failure.
     pub fn stage(&self, stage: Stage, shrink: bool, timeout: Duration) -> Result<(), Failed> {
+        // A fresh grader has its own watchdog, whose counters start at zero.
         let judge = Self::new(self.design, self.seed);
-        let (sender, receiver) = channel();
         let watchdog = Arc::clone(&judge.watchdog);
+        let (sender, receiver) = channel();
         let worker = thread::spawn(move || {
-            sender.send(catch_unwind(|| judge.grade(stage, shrink)).unwrap_or_else(|panic| {
-                let mistake = format!("your code panicked outside of a step{}", Watchdog::describe_panic(&*panic));
-                Err(Failed::without_run(
-                    mistake,
-                    "Check your types' `Drop` and `Deserialize`, which the grader also calls.",
-                ))
-            }))
+            let verdict =
+                catch_unwind(|| judge.grade(stage, shrink)).unwrap_or_else(|panic| Err(Failed::panicked(&*panic)));
+            sender.send(verdict)
         });
 
         loop {
@@ -92,20 +109,9 @@ impl Judge {
                 return verdict;
             }
             if watchdog.is_hung(ticks, timeout, || worker.is_finished()) {
-                break;
+                return Err(Failed::hung(&watchdog));
             }
         }
-
-        let story =
-            "A replay of the run hangs in the same step, and the last event it prints is the one being handled.";
-        let saved = watchdog
-            .plan
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .iter()
-            .map(|plan| format!("{plan}\n"))
-            .collect();
-        Err(Failed { saved, ..Failed::without_run("a step of your node never finishes".to_owned(), story) })
     }
 
     /// Replays a [saved](Failed::saved) run, passing each event to `print` before the node handles it. Returns a
@@ -126,30 +132,37 @@ impl Judge {
         let execute = if plan.method.has_episodes() { run_timed } else { run_search };
         let outcome = execute(self.design, plan, &self.watchdog, trace);
 
-        // Events take longer during a flood, so charge extra for one.
+        // Events take longer during a flood of messages or timers, so such a run costs extra.
         let is_flood = outcome.failure.as_ref().is_some_and(|failure| failure.kind == FailureKind::Flood);
-        self.watchdog.work.fetch_add(outcome.work + if is_flood { EVENTS / 4 } else { 0 }, Relaxed);
+        let flood_penalty = if is_flood { EVENTS / 4 } else { 0 };
+        self.watchdog.work.fetch_add(outcome.work + flood_penalty, Relaxed);
         outcome
+    }
+
+    /// Runs a plan without tracing, and returns it if it fails.
+    fn keep_if_failing(&self, plan: Plan) -> Option<Plan> {
+        self.run_plan(&plan, Trace::disabled()).failure.map(|_| plan)
     }
 
     /// Lazily executes as many episode runs as fit in a stage's work budget. Yields the plan of each run that fails,
     /// and `None` for each that passes.
     fn episode_runs(&self, stage: Stage, seed: u64) -> impl Iterator<Item = Option<Plan>> {
         let work_limit = self.watchdog.work.load(Relaxed) + EVENTS;
-        let numbers = (0..stage.runs()).take_while(move |_| self.watchdog.work.load(Relaxed) < work_limit);
-        let plans =
-            numbers.map(move |number| Plan::new(stage, Method::Episodes, random(&[seed, stage as u64, number])));
-        plans.map(|plan| self.run_plan(&plan, Trace::disabled()).failure.map(|_| plan))
+        (0..stage.runs())
+            .take_while(move |_| self.watchdog.work.load(Relaxed) < work_limit)
+            .map(move |number| Plan::new(stage, Method::Episodes, random(&[seed, stage as u64, number])))
+            .map(|plan| self.keep_if_failing(plan))
     }
 
     /// Like `episode_runs`, for the runs that follow in stages 3 and 4: first the search, then the runs that end with a
     /// bare majority.
     fn extra_runs(&self, stage: Stage, seed: u64) -> impl Iterator<Item = Option<Plan>> {
-        let numbers = 0..if stage.has_search() { BARE_MAJORITY_RUNS } else { 0 };
-        let plans =
-            numbers.map(move |number| Plan::new(stage, Method::BareMajority, random(&[seed, stage as u64, number, 0])));
-        self.search_runs(stage, seed)
-            .chain(plans.map(|plan| self.run_plan(&plan, Trace::disabled()).failure.map(|_| plan)))
+        let run_count = if stage.has_search() { BARE_MAJORITY_RUNS } else { 0 };
+        let bare_majority_runs = (0..run_count)
+            .map(move |number| Plan::new(stage, Method::BareMajority, random(&[seed, stage as u64, number, 0])))
+            .map(|plan| self.keep_if_failing(plan));
+
+        self.search_runs(stage, seed).chain(bare_majority_runs)
     }
 
     /// Like `episode_runs`, for as many search runs as fit in the search's work budget.
@@ -163,7 +176,9 @@ impl Judge {
         })
     }
 
-    /// Executes all the runs of a stage.
+    /// The common seed's runs always count, so a teacher's seed finds every bug that the students' seed finds. It adds
+    /// runs only to the stages that have a search. The other stages have so few runs that one seed would find a rare
+    /// bug and the next would miss it.
     ///
     /// The runs that all students get always count, so another seed finds every bug that they find. It adds runs only
     /// to the stages that have a search. The other stages have so few runs that one seed would find a rare bug and the
@@ -177,16 +192,15 @@ impl Judge {
         let run_count = self.check_runs(self.episode_runs(stage, COMMON_SEED), shrink)?;
         let required_runs = RUNS.min(stage.runs());
         if run_count < required_runs {
-            return Err(Failed::without_run(
-                format!(
-                    "the grader completed only {run_count} of the {required_runs} required runs, because your nodes \
-                     use too many messages and timers or fail to elect a new leader"
-                ),
-                &format!(
-                    "Each stage is limited to {EVENTS} events. Use longer timers or send fewer messages per timeout.\n\
-                     A 10 ms tick is long enough. Runs also take longer if a connected majority elects no leader."
-                ),
-            ));
+            let description = format!(
+                "the grader completed only {run_count} of the {required_runs} required runs, because your nodes \
+                 use too many messages and timers or fail to elect a new leader"
+            );
+            let advice = format!(
+                "Each stage is limited to {EVENTS} events. Use longer timers or send fewer messages per timeout.\n\
+                 A 10 ms tick is long enough. Runs also take longer if a connected majority elects no leader."
+            );
+            return Err(Failed::without_run(description, &advice));
         }
 
         self.check_runs(self.extra_runs(stage, COMMON_SEED), shrink).map(|_| ())
@@ -194,14 +208,14 @@ impl Judge {
 
     /// Returns the number of runs if they all pass, and otherwise the verdict for one that fails.
     fn check_runs(&self, runs: impl Iterator<Item = Option<Plan>>, shrink: bool) -> Result<u64, Failed> {
-        let mut count = 0;
-        let failing_plans = runs.inspect(|_| count += 1).flatten();
+        let mut run_count = 0;
+        let failing_plans = runs.inspect(|_| run_count += 1).flatten();
         let mut plans: Vec<Plan> = failing_plans.take(if shrink { MAX_SHRUNK_RUNS } else { 1 }).collect();
 
         let counterexample = if shrink { self.simplest_failure(plans) } else { plans.pop() };
         match counterexample {
             Some(plan) => Err(self.explain(&plan)),
-            None => Ok(count),
+            None => Ok(run_count),
         }
     }
 
@@ -209,10 +223,9 @@ impl Judge {
     /// elections than another.
     fn simplest_failure(&self, plans: Vec<Plan>) -> Option<Plan> {
         let work_limit = self.watchdog.work.load(Relaxed) + MAX_SHRINK_EVENTS;
-        // Each step or message fault counts as much as 20 events.
         let complexity = |plan: &Plan| {
             let outcome = self.run_plan(plan, Trace::disabled());
-            outcome.work + 20 * (plan.steps.len() + outcome.message_faults.len()) as u64
+            outcome.work + EVENTS_PER_FAULT * (plan.steps.len() + outcome.message_faults.len()) as u64
         };
         plans.into_iter().map(|plan| self.shrink_plan(plan, work_limit)).min_by_key(complexity)
     }
@@ -227,6 +240,7 @@ impl Judge {
             self.run_plan(plan, Trace::disabled()).failure.map(|failure| failure.kind)
         };
         let Some(original_kind) = failure_kind(&plan) else { return plan };
+
         // Keep the first steps, which wait for a leader. Without them, the trace would start with requests that no node
         // accepts.
         let prefix_len = if plan.method.has_episodes() { plan.steps.len().min(2) } else { 0 };
@@ -238,11 +252,11 @@ impl Judge {
                 |steps| failure_kind(&Plan { steps: with_prefix(steps), ..previous.clone() }) == Some(original_kind);
             plan.steps = with_prefix(minimise(&previous.steps[prefix_len..], fails_with_steps));
 
-            let injected = self.run_plan(&plan, Trace::disabled()).message_faults;
+            let injected_faults = self.run_plan(&plan, Trace::disabled()).message_faults;
             let fails_with_faults = |fault_ids| {
                 failure_kind(&Plan { allowed_faults: Some(fault_ids), ..plan.clone() }) == Some(original_kind)
             };
-            plan.allowed_faults = Some(minimise(&injected, fails_with_faults));
+            plan.allowed_faults = Some(minimise(&injected_faults, fails_with_faults));
 
             if plan == previous {
                 return plan;
@@ -255,24 +269,27 @@ impl Judge {
         let Outcome { nodes, failure, trace, .. } =
             self.run_plan(plan, Trace::enabled(self.design, plan.clock(), None));
         let Some(failure) = failure else {
-            let story = "The grader can only show deterministic runs. Look for a `HashMap`, a clock or random numbers.";
-            let mistake = "a run failed, but your node behaved differently when it was replayed".to_owned();
-            return Failed::without_run(mistake, story);
+            let advice =
+                "The grader can only show deterministic runs. Look for a `HashMap`, a clock or random numbers.";
+            let description = "a run failed, but your node behaved differently when it was replayed".to_owned();
+            return Failed::without_run(description, advice);
         };
 
         let clock_note = match plan.clock() {
             Clock::Milliseconds => "",
             Clock::Turns => "This run has no clock: timers fire early or late, and many messages never arrive.",
         };
+        let story = format!(
+            "{}\n{clock_note}\nA run with {} nodes, timed in {} (! marks a fault, …7 means 7 omitted events). \
+             Messages appear when they arrive:\n{}",
+            failure.expectation,
+            nodes.len(),
+            plan.clock().unit_name(),
+            trace.summary(&failure)
+        );
+
         Failed {
-            story: format!(
-                "{}\n{clock_note}\nA run with {} nodes, timed in {} (! marks a fault, …7 means 7 omitted events). \
-                 Messages appear when they arrive:\n{}",
-                failure.expectation,
-                nodes.len(),
-                plan.clock().unit(),
-                trace.summary(&failure)
-            ),
+            story,
             saved: format!("{plan}\n\n{}.\n{}\n\n{}", failure.description, failure.expectation, trace.full_text()),
             drawing: draw(&trace, nodes, &failure),
             mistake: failure.description,
@@ -310,3 +327,5 @@ const BARE_MAJORITY_RUNS: u64 = 40;
 const MAX_SHRINK_EVENTS: u64 = 1_000_000;
 /// The number of failing runs to shrink before picking the simplest.
 const MAX_SHRUNK_RUNS: usize = 6;
+/// When shrunk runs are compared, each step or message fault counts as this many events.
+const EVENTS_PER_FAULT: u64 = 20;

@@ -1,4 +1,7 @@
-//! Tracks the clients' commands and checks every delivery against the log's safety rules.
+//! Tracks the clients' commands and checks every delivery against the log's safety rules. It also defines [`Failure`],
+//! which describes any failed run.
+//!
+//! A client is identified by its index, and a *trace line* is an event's index in the run's trace.
 
 use std::collections::BTreeMap;
 
@@ -28,11 +31,13 @@ pub(crate) enum FailureKind {
     Disagreement,
     /// A command was delivered before a majority had received it.
     NoMajority,
+    /// A node delivered a command that no client had sent.
     InventedCommand,
     /// The log didn't make progress after the faults had stopped.
     Stalled,
     /// A command exceeded one of the limits of stage 5.
     TooCostly,
+    /// The nodes produced too many messages, records or timers.
     Flood,
     Panic,
 }
@@ -84,16 +89,18 @@ impl Ledger {
     /// command, the client gets its response immediately.
     pub(crate) fn record_request(&mut self, node: NodeId, client: usize, now: u64) -> bool {
         let delivered_count = self.delivered_count(node);
-        let client = &mut self.clients[client];
-        client.waiting_at.insert(node);
-        client.response = client.position.filter(|position| *position < delivered_count).map(|_| (node, now));
-        client.response.is_none()
+        let sender = &mut self.clients[client];
+        let is_delivered = sender.position.is_some_and(|position| position < delivered_count);
+
+        sender.waiting_at.insert(node);
+        sender.response = if is_delivered { Some((node, now)) } else { None };
+        !is_delivered
     }
 
     /// Records that `node` has seen the commands in `message`.
     pub(crate) fn record_holder(&mut self, node: NodeId, message: &Bytes) {
-        for client in clients_in(message) {
-            if let Some(client) = self.clients.get_mut(client) {
+        for client_index in clients_in(message) {
+            if let Some(client) = self.clients.get_mut(client_index) {
                 client.holders.insert(node);
             }
         }
@@ -106,7 +113,7 @@ impl Ledger {
         }
     }
 
-    /// Checks and records a delivery by `node`. `line` is the delivery's position in the trace.
+    /// Checks and records a delivery by `node`, one of the cluster's `nodes`. `line` is the delivery's trace line.
     pub(crate) fn check_delivery(
         &mut self,
         (node, nodes): (NodeId, NodeSet),
@@ -116,11 +123,8 @@ impl Ledger {
         let sent_this_command = |client: &usize| *client < self.clients.len() && command_of(*client) == *delivered;
         let Some(client) = clients_in(&delivered.0).find(sent_this_command) else {
             let description = format!("{node} delivered {delivered:?}, which no client has sent");
-            return Err(Failure::new(
-                FailureKind::InventedCommand,
-                description,
-                "The log may contain only commands sent by clients.",
-            ));
+            let expectation = "The log may contain only commands sent by clients.";
+            return Err(Failure::new(FailureKind::InventedCommand, description, expectation));
         };
 
         let position = self.delivered_count(node);
@@ -128,29 +132,17 @@ impl Ledger {
         match self.log.get(position) {
             Some(first) if first.client != client => return Err(self.disagreement(node, client, position)),
             Some(_) => {}
-            // No design can deliver this safely, so the grader doesn't need to show the crash that would lose the
-            // command.
-            None if holders.len() <= nodes.len() / 2 => {
-                let holders_text = format!("{} of {} nodes ({})", holders.len(), nodes.len(), list_nodes(holders));
-                let description = format!("{node} delivered {delivered:?} when only {holders_text} had received it");
-                let expectation = format!(
-                    "A delivered command must stay in the log, but {} form a majority that could continue without \
-                     {delivered:?}.",
-                    list_nodes(nodes.difference(holders))
-                );
-                return Err(Failure {
-                    client: Some(client),
-                    ..Failure::new(FailureKind::NoMajority, description, expectation)
-                });
-            }
+            // No design can deliver this safely, so the grader needn't show the crash that would lose the command.
+            None if holders.len() <= nodes.len() / 2 => return Err(no_majority(node, nodes, client, holders)),
             None => self.log.push(FirstDelivery { client, node, time: now, line }),
         }
 
         self.delivered_counts.insert(node, position + 1);
-        let client = &mut self.clients[client];
-        client.position.get_or_insert(position);
-        if client.response.is_none() && client.waiting_at.contains(node) {
-            client.response = Some((node, now));
+
+        let sender = &mut self.clients[client];
+        sender.position.get_or_insert(position);
+        if sender.response.is_none() && sender.waiting_at.contains(node) {
+            sender.response = Some((node, now));
         }
         Ok(())
     }
@@ -172,18 +164,22 @@ impl Ledger {
         let FirstDelivery { client, node, time, line } = self.log[position];
         let command = command_of(client);
         let number = position + 1;
-        let (opening_preposition, preposition) = if self.clock == Clock::Turns { ("In", "in") } else { ("At", "at") };
-        let response = match self.clients[client].response {
-            Some((node, time)) => {
-                format!(" Its client got a response from {node} {preposition} {}.", self.clock.format_time(time))
+
+        let (capitalised_preposition, preposition) =
+            if self.clock == Clock::Turns { ("In", "in") } else { ("At", "at") };
+        let response_text = match self.clients[client].response {
+            Some((responder, response_time)) => {
+                format!(
+                    " Its client got a response from {responder} {preposition} {}.",
+                    self.clock.format_time(response_time)
+                )
             }
             None => String::new(),
         };
 
-        let when = self.clock.format_time(time);
-        let expectation = format!(
-            "{opening_preposition} {when}, {node} delivered {command:?} as command {number} of the log.{response}"
-        );
+        let time_phrase = format!("{capitalised_preposition} {}", self.clock.format_time(time));
+        let expectation =
+            format!("{time_phrase}, {node} delivered {command:?} as command {number} of the log.{response_text}");
         (client, expectation, line)
     }
 
@@ -203,10 +199,25 @@ impl Ledger {
     }
 }
 
+/// Describes the delivery by `node` of a command that only `holders`, a minority of `nodes`, have received.
+fn no_majority(node: NodeId, nodes: NodeSet, client: usize, holders: NodeSet) -> Failure {
+    let delivered = command_of(client);
+    let holders_text = format!("{} of {} nodes ({})", holders.len(), nodes.len(), list_nodes(holders));
+    let description = format!("{node} delivered {delivered:?} when only {holders_text} had received it");
+
+    let expectation = format!(
+        "A delivered command must stay in the log, but {} form a majority that could continue without \
+         {delivered:?}.",
+        list_nodes(nodes.difference(holders))
+    );
+    Failure { client: Some(client), ..Failure::new(FailureKind::NoMajority, description, expectation) }
+}
+
 /// Lists nodes in prose: `n1`, `n1 and n2`, or `n1, n2 and n3`.
 pub(crate) fn list_nodes(nodes: NodeSet) -> String {
     let ids: Vec<String> = nodes.iter().map(|node| node.to_string()).collect();
-    ids.join(" and ").replacen(" and", ",", ids.len().saturating_sub(2))
+    let comma_count = ids.len().saturating_sub(2);
+    ids.join(" and ").replacen(" and", ",", comma_count)
 }
 
 /// Returns a client's command, such as `<c1>`. The brackets make it possible to find the command in the bytes of any
@@ -219,6 +230,8 @@ pub(crate) fn command_of(client: usize) -> Command {
 pub(crate) fn clients_in(bytes: &Bytes) -> impl Iterator<Item = usize> {
     bytes.as_slice().split(|byte| *byte == b'<').skip(1).filter_map(|rest| {
         let end = rest.iter().position(|byte| *byte == b'>')?;
-        str::from_utf8(rest[..end].strip_prefix(b"c")?).ok()?.parse::<usize>().ok()?.checked_sub(1)
+        let digits = rest[..end].strip_prefix(b"c")?;
+        let command_number: usize = str::from_utf8(digits).ok()?.parse().ok()?;
+        command_number.checked_sub(1)
     })
 }

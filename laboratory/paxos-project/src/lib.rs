@@ -10,8 +10,8 @@
 //! 2. `adapter.rs` wraps the student's node as a *process*, the interface through which this workspace runs protocols.
 //!    The grader, `paxos-lab-node` and the `project` example in `paxos-bench` all run this [`Adapter`]. It hides the
 //!    student's types, so only one file needs recompiling after an edit.
-//! 3. `stage.rs` defines the five stages and their [bounds]. `plan.rs` and `step.rs` describe the faults in a run, and
-//!    `faults.rs` picks them at random.
+//! 3. `stage.rs` defines the five stages and their [bounds]. `plan.rs` and `step.rs` describe a run's *plan*, its
+//!    sequence of commands and faults, and `faults.rs` generates plans at random.
 //! 4. `run.rs` executes a plan in a `World`, the simulated cluster from `paxos-sim`, and `ledger.rs` checks what the
 //!    nodes deliver.
 //! 5. `search.rs` adds untimed runs, which don't target any particular bug. `outcome.rs` and `clock.rs` are shared by

@@ -44,6 +44,7 @@ impl<T: fmt::Debug + Serialize + DeserializeOwned> Data for T {}
 #[serde(transparent)]
 pub struct Command(pub(crate) Bytes);
 
+/// Prints the command without the angle brackets that the grader puts around it, such as `c1`.
 impl fmt::Debug for Command {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(String::from_utf8_lossy(self.0.as_slice()).trim_matches(['<', '>']))
@@ -111,12 +112,14 @@ impl<N: Node> Out<N> {
         Self { effects: Effects::new(), timers: Vec::new(), effect_count: 0 }
     }
 
-    /// Counts an effect and panics if there are too many. Otherwise, an infinite loop that produces effects would
-    /// exhaust the memory before the grader noticed it.
+    /// Counts an effect and panics if there are too many. Without this limit, an infinite loop that produces effects
+    /// would exhaust the memory before the grader noticed it.
     #[track_caller]
     fn count_effect(&mut self) -> &mut Self {
         self.effect_count += 1;
-        assert!(self.effect_count <= 1_000_000, "a single step produced more than a million effects");
+        assert!(self.effect_count <= MAX_EFFECTS_PER_STEP, "a single step produced more than a million effects");
         self
     }
 }
+
+const MAX_EFFECTS_PER_STEP: u64 = 1_000_000;

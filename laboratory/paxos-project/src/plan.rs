@@ -1,4 +1,5 @@
-//! The plan of a run, which selects its sequence of commands and faults, and the plan's text format.
+//! The plan of a run, which selects its sequence of commands and faults. Its text format is a single line, such as
+//! `stage=3 seed=7 steps=0,1,4 noisy=all`.
 
 use std::{fmt, str::FromStr};
 
@@ -13,7 +14,8 @@ pub(crate) struct Plan {
     pub(crate) stage: Stage,
     pub(crate) method: Method,
     pub(crate) seed: u64,
-    /// The steps to execute, as indexes into all the steps that this seed generates.
+    /// The steps to execute. In a timed plan, they are indexes into the steps that `seed` generates. In a search plan,
+    /// each number encodes a move.
     pub(crate) steps: Vec<u64>,
     /// The IDs of the message faults that may be injected, or `None` to allow them all. Saved runs call this field
     /// `noisy`.
@@ -23,17 +25,17 @@ pub(crate) struct Plan {
 /// How a plan's steps are generated and executed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Method {
-    /// A timed run of the episodes from `faults.rs`.
+    /// A timed run of *episodes*, the fault scenarios in `faults.rs`.
     Episodes,
     /// Like `Episodes`, but a minority stays down at the end.
     BareMajority,
-    /// An untimed run of the moves from `search.rs`.
+    /// An untimed run of *moves*, the random elections and message exchanges in `search.rs`.
     Search,
     /// A search in which the first leader receives many commands at once.
     LongLogSearch,
     /// A search in which old messages catch up with a node that has since restarted or changed its role.
-    PastSearch,
-    /// A search with a long log that grows by one command per round.
+    OldMessageSearch,
+    /// A search with a long log, whose commands are decided one at a time.
     RoundSearch,
     /// A search in which a candidate times out while its messages are in flight.
     TimeoutSearch,
@@ -42,14 +44,15 @@ pub(crate) enum Method {
 impl Plan {
     /// Creates a timed plan that includes every step generated from `seed`.
     pub(crate) fn new(stage: Stage, method: Method, seed: u64) -> Self {
-        let (_, generated) = faults::generate_steps(stage, method == Method::BareMajority, seed);
-        Self { stage, method, seed, steps: (0..generated.len() as u64).collect(), allowed_faults: None }
+        let (_, all_steps) = faults::generate_steps(stage, method == Method::BareMajority, seed);
+        Self { stage, method, seed, steps: (0..all_steps.len() as u64).collect(), allowed_faults: None }
     }
 
     /// Returns the nodes of a timed plan and the steps that it executes.
     pub(crate) fn expand(&self) -> (NodeSet, Vec<Step>) {
-        let (nodes, generated) = faults::generate_steps(self.stage, self.method == Method::BareMajority, self.seed);
-        (nodes, self.steps.iter().filter_map(|index| generated.get(usize::try_from(*index).ok()?).copied()).collect())
+        let (nodes, all_steps) = faults::generate_steps(self.stage, self.method == Method::BareMajority, self.seed);
+        let step_at = |index: &u64| all_steps.get(usize::try_from(*index).ok()?).copied();
+        (nodes, self.steps.iter().filter_map(step_at).collect())
     }
 
     pub(crate) fn clock(&self) -> Clock {
@@ -63,7 +66,7 @@ impl Method {
         Self::BareMajority,
         Self::Search,
         Self::LongLogSearch,
-        Self::PastSearch,
+        Self::OldMessageSearch,
         Self::RoundSearch,
         Self::TimeoutSearch,
     ];
@@ -81,7 +84,7 @@ impl Method {
             Self::RoundSearch => "round-moves=",
             Self::TimeoutSearch => "timeout-moves=",
             Self::LongLogSearch => "long-moves=",
-            Self::PastSearch => "past-moves=",
+            Self::OldMessageSearch => "past-moves=",
         }
     }
 }
@@ -91,13 +94,9 @@ impl fmt::Display for Plan {
         let format_list = |numbers: &[u64]| numbers.iter().map(u64::to_string).collect::<Vec<_>>().join(",");
         let allowed_faults = self.allowed_faults.as_deref().map_or_else(|| "all".to_owned(), format_list);
         let prefix = self.method.steps_prefix();
-        write!(
-            f,
-            "stage={} seed={} {prefix}{} noisy={allowed_faults}",
-            self.stage as u8,
-            self.seed,
-            format_list(&self.steps)
-        )
+        let steps = format_list(&self.steps);
+
+        write!(f, "stage={} seed={} {prefix}{steps} noisy={allowed_faults}", self.stage as u8, self.seed)
     }
 }
 
@@ -106,21 +105,23 @@ impl FromStr for Plan {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let line = text.lines().next().unwrap_or_default();
-        let field = |name: &str| line.split(' ').find_map(|field| field.strip_prefix(name));
+        let field = |prefix: &str| line.split(' ').find_map(|word| word.strip_prefix(prefix));
         let parse_list =
             |text: &str| text.split_terminator(',').map(|number| number.parse().ok()).collect::<Option<_>>();
 
         let parse_plan = || {
-            let stage = *Stage::ALL.get(field("stage=")?.parse::<usize>().ok()?.checked_sub(1)?)?;
-            let allowed_faults = if field("noisy=")? == "all" { None } else { Some(parse_list(field("noisy=")?)?) };
+            let stage_number: usize = field("stage=")?.parse().ok()?;
+            let stage = *Stage::ALL.get(stage_number.checked_sub(1)?)?;
+            let seed = field("seed=")?.parse().ok()?;
+
             let method = Method::ALL.into_iter().find(|method| field(method.steps_prefix()).is_some())?;
-            Some(Self {
-                stage,
-                method,
-                seed: field("seed=")?.parse().ok()?,
-                steps: parse_list(field(method.steps_prefix())?)?,
-                allowed_faults,
-            })
+            let steps = parse_list(field(method.steps_prefix())?)?;
+            let allowed_faults = match field("noisy=")? {
+                "all" => None,
+                fault_ids => Some(parse_list(fault_ids)?),
+            };
+
+            Some(Self { stage, method, seed, steps, allowed_faults })
         };
 
         parse_plan().ok_or("not a saved run of lab 13: expected a valid first line starting with `stage=`")

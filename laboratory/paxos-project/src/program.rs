@@ -15,10 +15,13 @@ use crate::{Design, Failed, Judge, Stage, watchdog::Watchdog};
 pub fn main(design: Design) -> ExitCode {
     let arguments: Vec<String> = env::args().skip(1).collect();
     let result = match &arguments[..] {
-        [option, seed, stage, length] if option == "--report" => {
-            let stage = Stage::ALL.into_iter().find(|candidate| (*candidate as u8).to_string() == *stage);
-            let report = |(seed, stage)| report(&Judge::new(design, seed), stage, length == "short");
-            seed.parse().ok().zip(stage).map(report).ok_or_else(|| "expected a seed and a stage".to_owned())
+        [option, seed, stage_number, trace_length] if option == "--report" => {
+            let stage = Stage::ALL.into_iter().find(|stage| (*stage as u8).to_string() == *stage_number);
+            let shrink = trace_length == "short";
+            match (seed.parse(), stage) {
+                (Ok(seed), Some(stage)) => Ok(grade_and_report(&Judge::new(design, seed), stage, shrink)),
+                _ => Err("expected a seed and a stage".to_owned()),
+            }
         }
         [file] => replay(&Judge::new(design, 0), file).map_err(|error| format!("cannot replay {file}: {error}")),
         _ => Err("expected the path of a saved run".to_owned()),
@@ -37,6 +40,7 @@ pub fn main(design: Design) -> ExitCode {
 fn replay(judge: &Judge, file: &str) -> Result<bool, String> {
     let saved = fs::read_to_string(file).map_err(|error| error.to_string())?;
     let failure = judge.repeat(&saved, |line| println!("{line}"))?;
+
     match &failure {
         Some(description) => println!("\nThe run fails: {description}."),
         None => println!("\nThis run passes."),
@@ -44,16 +48,28 @@ fn replay(judge: &Judge, file: &str) -> Result<bool, String> {
     Ok(failure.is_none())
 }
 
-/// Grades a stage, prints the verdict and returns whether the stage passed. The verdict has the same fields as in the
-/// other labs (see `report` in `paxos-labs`).
-fn report(judge: &Judge, stage: Stage, shrink: bool) -> bool {
+/// Grades a stage, prints the verdict and returns whether the stage passed.
+fn grade_and_report(judge: &Judge, stage: Stage, shrink: bool) -> bool {
     let secret = stdin().lines().next().and_then(Result::ok).unwrap_or_default();
     Watchdog::install_panic_hook();
-    let Failed { mistake, story, saved, drawing } = judge.stage(stage, shrink, STEP_TIMEOUT).err().unwrap_or_default();
+    let verdict = judge.stage(stage, shrink, STEP_TIMEOUT);
+    let Failed { mistake: headline, story, saved, drawing } = verdict.err().unwrap_or_default();
 
-    let fields = [&secret, &mistake, &format!("\n{story}"), "", "0", "", "", &saved, "", &drawing];
+    // These are the same fields as in the other labs, each followed by a record separator.
+    let fields = [
+        &secret,
+        &headline,
+        &format!("\n{story}"),
+        "",  // chapter
+        "0", // number of states
+        "",  // known bug
+        "",  // script for the student's rule
+        &saved,
+        "", // description of the script
+        &drawing,
+    ];
     print!("{}", fields.map(|field| format!("{field}\u{1e}")).concat());
-    mistake.is_empty()
+    headline.is_empty()
 }
 
 /// How long a step may run before it is considered hung. A normal step takes microseconds, even on a slow machine.

@@ -26,13 +26,14 @@ use crate::{
     plan::{Method, Plan},
 };
 
-/// Generates the search's plans one at a time, dividing a work budget among the search methods.
+/// Generates the search's plans one at a time, dividing a budget of *work* (simulated steps) among the search methods.
+/// The runs with short and long logs alternate, and the [`FINAL_METHODS`] follow.
 pub(crate) struct Search {
     stage: Stage,
     random: Random,
     /// The work spent on runs with short logs.
     short_log_work: u64,
-    /// The work spent on runs with long logs, for each burst size.
+    /// The work spent on runs with long logs, for each of the [`BURST_SIZES`].
     long_log_work: [u64; BURST_SIZES.len()],
     /// The work spent on each of the [`FINAL_METHODS`].
     final_method_work: [u64; FINAL_METHODS.len()],
@@ -57,11 +58,8 @@ impl Search {
         let final_method = self.next_final_method()?;
 
         // A long log is due if its runs have fallen behind their share of the work.
-        let burst_index = self
-            .long_log_work
-            .iter()
-            .zip(LONG_LOG_DIVISORS)
-            .position(|(spent, divisor)| *spent < self.short_log_work / divisor);
+        let is_due = |index: &usize| self.long_log_work[*index] < self.short_log_work / LONG_LOG_DIVISORS[*index];
+        let burst_index = (0..BURST_SIZES.len()).find(is_due);
         let method = match burst_index {
             _ if self.short_log_work >= SEARCH => final_method,
             Some(_) => Method::LongLogSearch,
@@ -73,16 +71,23 @@ impl Search {
         let mut plan = Plan { stage: self.stage, method, seed, steps: Vec::new(), allowed_faults: None };
 
         let opening = self.random.one_of(Profile::for_plan(&plan).openings);
-        let second_probe = self.random.chance(15).then_some(Probe);
-        let turns = opening.iter().copied().chain([Decide, Probe]).chain(second_probe);
-        plan.steps = turns.zip(0..).flat_map(|(turn, number)| turn.steps(number)).collect();
+        let mut turns = [opening, &[Decide, Probe]].concat();
+        if self.random.chance(15) {
+            turns.push(Probe);
+        }
+
+        plan.steps = turns.into_iter().zip(0..).flat_map(|(turn, number)| turn.steps(number)).collect();
         Some(plan)
     }
 
     /// Returns the first of the final methods that has budget left. The search ends when there is none.
     fn next_final_method(&self) -> Option<Method> {
-        let has_budget = |index: &usize| self.final_method_work[*index] < SEARCH / FINAL_METHODS[*index].1;
-        (0..FINAL_METHODS.len()).find(has_budget).map(|index| FINAL_METHODS[index].0)
+        for ((method, divisor), spent) in FINAL_METHODS.into_iter().zip(self.final_method_work) {
+            if spent < SEARCH / divisor {
+                return Some(method);
+            }
+        }
+        None
     }
 
     /// Charges the cost of a run to its method's budget.
@@ -90,7 +95,8 @@ impl Search {
         if let Some(index) = FINAL_METHODS.iter().position(|(method, _)| *method == plan.method) {
             self.final_method_work[index] += work;
         } else if plan.method == Method::LongLogSearch {
-            self.long_log_work[(plan.seed % BURST_SIZES.len() as u64) as usize] += work;
+            let burst_index = (plan.seed % BURST_SIZES.len() as u64) as usize;
+            self.long_log_work[burst_index] += work;
         } else {
             self.short_log_work += work;
         }
@@ -99,6 +105,6 @@ impl Search {
 
 /// For each burst size, the runs with long logs get the work spent on short logs divided by this number.
 const LONG_LOG_DIVISORS: [u64; BURST_SIZES.len()] = [8, 20, 16];
-/// The methods that run after all the others. Each one's budget is [`SEARCH`] divided by its number.
+/// The methods that run after all the others, each with the divisor of [`SEARCH`] that gives its budget.
 const FINAL_METHODS: [(Method, u64); 3] =
-    [(Method::PastSearch, 3), (Method::RoundSearch, 6), (Method::TimeoutSearch, 6)];
+    [(Method::OldMessageSearch, 3), (Method::RoundSearch, 6), (Method::TimeoutSearch, 6)];

@@ -24,8 +24,8 @@ pub mod bounds {
     /// The minimum number of runs that a stage must complete, unless it has fewer in total. A smaller sample would miss
     /// typical bugs.
     pub const RUNS: u64 = 150;
-    /// The search's budget of steps in each of stages 3 and 4, not counting its additional kinds of run. A long message
-    /// counts as several steps.
+    /// The budget of steps for the untimed search in each of stages 3 and 4. Its long logs and other special runs get a
+    /// further share. A long message counts as several steps.
     pub const SEARCH: u64 = 700_000;
 
     /// Stage 5: the delay of every message. It is long enough that a design can wait briefly to fill a batch.
@@ -40,8 +40,8 @@ pub mod bounds {
     pub const MESSAGES: u64 = 60;
     /// Stage 5: the maximum number of bytes that all nodes send and store per command.
     pub const BYTES: u64 = 4_000;
-    /// Stage 5: the maximum factor by which the bytes per command may grow. It is above 1 because the number of
-    /// heartbeats and retransmissions varies.
+    /// Stage 5: the maximum factor by which the bytes per command may exceed those of the first window. It is above 1
+    /// because the number of heartbeats and retransmissions varies.
     pub const GROWTH: u64 = 3;
 }
 
@@ -84,6 +84,12 @@ impl Stage {
 
 impl fmt::Display for Stage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(["agree", "fail over", "bad network", "restart", "economy"][*self as usize - 1])
+        f.write_str(match self {
+            Self::Agree => "agree",
+            Self::FailOver => "fail over",
+            Self::BadNetwork => "bad network",
+            Self::Restart => "restart",
+            Self::Economy => "economy",
+        })
     }
 }

@@ -1,4 +1,5 @@
-//! The steps from which timed plans are built, and the source of all randomness in a run.
+//! The steps from which a timed run's *plan* (its sequence of commands and faults) is built, and the source of all
+//! randomness in a run.
 //!
 //! A step refers to *roles* instead of nodes, and waits for events instead of fixed times. It therefore hits the leader
 //! of any design at the right moment, and keeps its meaning when the grader removes earlier steps.
@@ -9,11 +10,12 @@ use paxos_process::{NodeId, NodeSet};
 pub(crate) type Role = NodeId;
 pub(crate) type Roles = NodeSet;
 
+/// One action in a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Step {
     /// Lets this many milliseconds pass.
     Wait(u64),
-    /// Continues the run until the moment occurs or has become unlikely.
+    /// Continues the run until the moment occurs or the wait times out.
     Until(Moment),
     /// Gives this role to the most recently elected leader, swapping it with the leader's previous role.
     BindLeader(Role),
@@ -31,12 +33,23 @@ pub(crate) enum Step {
     Hold(Roles, Roles),
     /// Ends `Hold` and lets the held messages arrive.
     Release,
-    /// Sets the percentages of messages that are lost, duplicated and late.
-    FaultRates([u64; 3]),
+    FaultRates(Rates),
     /// Sets how many milliseconds a sync takes for these roles.
     SyncTime(Roles, u64),
     /// Fires all of this role's timers now, as if its process had been paused.
     FireTimers(Role),
+}
+
+/// The percentages of messages that are lost, duplicated and late.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Rates {
+    pub(crate) lost: u64,
+    pub(crate) duplicated: u64,
+    pub(crate) late: u64,
+}
+
+impl Rates {
+    pub(crate) const NONE: Self = Self { lost: 0, duplicated: 0, late: 0 };
 }
 
 /// A point in a run that a step can wait for.
@@ -68,8 +81,8 @@ pub(crate) enum Loss {
 pub(crate) fn random(parts: &[u64]) -> u64 {
     parts.iter().fold(0, |state: u64, part| {
         let mixed = (state ^ part).wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (mixed ^ mixed >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
-        mixed ^ mixed >> 31
+        let mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+        mixed ^ (mixed >> 31)
     })
 }

@@ -27,6 +27,7 @@ pub(crate) struct Trace {
     pub(crate) lines: Vec<Line>,
 }
 
+/// One event in the trace.
 pub(crate) struct Line {
     pub(crate) time: u64,
     pub(crate) node: NodeId,
@@ -37,15 +38,18 @@ pub(crate) struct Line {
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum TraceEvent {
-    /// The node started. The flag is true for a restart after a crash.
-    Started(bool),
+    Started {
+        is_restart: bool,
+    },
     Requested(Command),
     TimerFired(String),
     /// A message arrived, possibly with the note `late` or `again`.
     Arrived(Packet<Bytes>, Option<&'static str>),
-    /// A message was lost. The flag is true if the loss is a fault in itself, and false if it follows from a cut link
-    /// or a crash.
-    Lost(Packet<Bytes>, bool),
+    /// A message was lost. The loss isn't a fault in itself if it follows from a cut link or a crash.
+    Lost {
+        packet: Packet<Bytes>,
+        is_fault: bool,
+    },
     Wrote(Bytes),
     Synced,
     Delivered(Command),
@@ -77,7 +81,9 @@ impl Trace {
         cause: Option<usize>,
         event: impl FnOnce() -> TraceEvent,
     ) -> Option<usize> {
-        self.design?;
+        if !self.is_enabled() {
+            return None;
+        }
 
         self.lines.push(Line { time, node, cause, event: event() });
         let position = self.lines.len() - 1;
@@ -90,26 +96,34 @@ impl Trace {
     /// Formats all lines, or only the start and the end of a long run.
     pub(crate) fn full_text(&self) -> String {
         let omitted = MAX_LINES_PER_END..self.lines.len().saturating_sub(MAX_LINES_PER_END);
-        let format_row = |(position, line): (usize, &Line)| match omitted.contains(&position) {
-            true => (position == MAX_LINES_PER_END).then(|| "     …\n".to_owned()),
-            false => Some(truncate(&self.format_line(position, NodeSet::only(line.node)), 400) + "\n"),
-        };
-        self.lines.iter().enumerate().filter_map(format_row).collect()
+
+        let mut text = String::new();
+        for (position, line) in self.lines.iter().enumerate() {
+            if !omitted.contains(&position) {
+                text += &truncate(&self.format_line(position, NodeSet::only(line.node)), MAX_SAVED_LINE_CHARS);
+                text += "\n";
+            } else if position == omitted.start {
+                text += "     …\n";
+            }
+        }
+        text
     }
 
     /// Formats the lines that explain the failure. The arrivals of a broadcast share one row, and a [`gap_marker`]
     /// shows where lines are omitted.
     pub(crate) fn summary(&self, failure: &Failure) -> String {
+        // Each row is the position of its first line and the nodes that share it.
         let mut rows = Vec::<(usize, NodeSet)>::new();
         let mut included = BTreeSet::new();
         // Only a stalled run can continue after its last row, so reserve a row for that gap.
         let mut row_limit = SUMMARY_ROWS - usize::from(failure.kind == FailureKind::Stalled);
-        let decisive = self.decisive_lines(failure);
+        let decisive_lines = self.decisive_lines(failure);
 
         for position in self.lines_by_importance(failure) {
-            if decisive.contains(&position) {
+            if decisive_lines.contains(&position) {
                 row_limit = row_limit.max(rows.len() + 1 + MAX_EXTRA_ROWS);
             }
+
             let line = &self.lines[position];
             if let Some((row, nodes)) = rows.iter_mut().find(|(row, _)| self.is_same_row(*row, position)) {
                 nodes.insert(line.node);
@@ -127,11 +141,17 @@ impl Trace {
         let mut previous = 0;
         let gap_between = |start, end| gap_marker((start..end).filter(|position| !included.contains(position)).count());
         for (position, nodes) in rows {
-            text += &(truncate(&(gap_between(previous, position) + &self.format_line(position, nodes)), MAX_ROW_CHARS)
-                + "\n");
+            let row = gap_between(previous, position) + &self.format_line(position, nodes);
+            text += &truncate(&row, MAX_ROW_CHARS);
+            text += "\n";
             previous = position;
         }
-        text.extend(gap_between(previous, self.lines.len()).split_whitespace().flat_map(|gap| [gap, "\n"]));
+
+        let final_gap = gap_between(previous, self.lines.len());
+        if !final_gap.trim_end().is_empty() {
+            text += final_gap.trim_end();
+            text += "\n";
+        }
         text
     }
 
@@ -141,98 +161,121 @@ impl Trace {
         if !matches!(failure.kind, FailureKind::Disagreement | FailureKind::NoMajority) {
             return Vec::new();
         }
-        self.lines.len().checked_sub(1).into_iter().chain(failure.expectation_line).collect()
+        let last_line = self.lines.len().checked_sub(1);
+        last_line.into_iter().chain(failure.expectation_line).collect()
     }
 
     /// Returns the conflicting deliveries and their quorums. A summary never omits any of these lines.
     pub(crate) fn decisive_lines(&self, failure: &Failure) -> Vec<usize> {
-        distinct(
-            self.conflicting_deliveries(failure).into_iter().flat_map(|delivery| self.supporting_lines(delivery)),
-            |position| position,
-        )
+        let deliveries = self.conflicting_deliveries(failure);
+        distinct(deliveries.into_iter().flat_map(|delivery| self.supporting_lines(delivery)))
     }
 
     /// Returns the positions of the lines that may explain the failure, most important first and without duplicates.
     pub(crate) fn lines_by_importance(&self, failure: &Failure) -> Vec<usize> {
-        let newest_first = |is_wanted: fn(&TraceEvent) -> bool| {
-            (0..self.lines.len()).rev().filter(move |position| is_wanted(&self.lines[*position].event))
-        };
-        let causal_chain =
-            |last: usize| std::iter::successors(Some(last), |line| self.lines[*line].cause).take(MAX_CHAIN_LINES);
-        let failing_line = self.lines.len().checked_sub(1).filter(|_| failure.kind != FailureKind::Stalled);
-        let mut ranked: Vec<usize> = failing_line.into_iter().chain(failure.expectation_line).collect();
+        let is_disagreement = failure.kind == FailureKind::Disagreement;
+        let is_stalled = failure.kind == FailureKind::Stalled;
+        let causal_chain = |line| self.causal_chain(line);
+
+        let failing_line = if is_stalled { None } else { self.lines.len().checked_sub(1) };
+        let key_lines: Vec<usize> = failing_line.into_iter().chain(failure.expectation_line).collect();
+        let mut ranked = self.decisive_lines(failure);
+        ranked.extend(&key_lines);
 
         if failure.kind == FailureKind::TooCostly {
-            // The last command is representative of them all. Show its largest messages and records first.
             ranked.extend(failing_line.into_iter().flat_map(causal_chain));
-            let last_request = newest_first(|event| matches!(event, TraceEvent::Requested(_))).next().unwrap_or(0);
-            let size_of_line = |position: &usize| match &self.lines[*position].event {
-                TraceEvent::Arrived(packet, _) => packet.message.len(),
-                TraceEvent::Wrote(record) => record.len(),
-                _ => 0,
-            };
-            let mut costly_lines: Vec<usize> =
-                (last_request..self.lines.len()).filter(|position| size_of_line(position) > 0).collect();
-            costly_lines.sort_by_key(|position| Reverse(size_of_line(position)));
-            ranked.extend(costly_lines);
-            return distinct(ranked, |position| position);
+            ranked.extend(self.costliest_lines());
+            return distinct(ranked);
         }
 
-        if failure.kind == FailureKind::Disagreement {
-            // Show where each of the two commands was first proposed.
-            let delivered = ranked.iter().filter_map(|position| match &self.lines[*position].event {
-                TraceEvent::Delivered(command) => clients_in(&command.0).next(),
-                _ => None,
-            });
-            ranked.extend(delivered.filter_map(|client| self.path_of_command(client).nth(1)).collect::<Vec<_>>());
+        // Show where each of the two conflicting commands was first proposed, or the last request for a stalled
+        // one.
+        if is_disagreement {
+            ranked.extend(key_lines.iter().filter_map(|delivery| self.first_proposal_of(*delivery)));
         }
-        if let Some(client) = failure.client.filter(|_| failure.kind == FailureKind::Stalled) {
+        if is_stalled && let Some(client) = failure.client {
             ranked.extend(self.lines.iter().rposition(|line| line.event == TraceEvent::Requested(command_of(client))));
         }
 
-        ranked.extend(newest_first(TraceEvent::is_fault).take(SUMMARY_ROWS - 4));
-        if failure.kind == FailureKind::Disagreement {
-            ranked.extend(newest_first(|event| *event == TraceEvent::Leads(true)).take(MAX_ELECTION_ROWS));
-            ranked.extend(
-                self.conflicting_deliveries(failure).into_iter().flat_map(|delivery| self.first_proposals(delivery)),
-            );
+        ranked.extend(self.newest_first(TraceEvent::is_fault).take(MAX_FAULT_ROWS));
+        if is_disagreement {
+            ranked.extend(self.newest_first(TraceEvent::is_election).take(MAX_ELECTION_ROWS));
+            for delivery in self.conflicting_deliveries(failure) {
+                ranked.extend(self.first_proposals(delivery));
+            }
         }
-        ranked.extend(failing_line.into_iter().chain(failure.expectation_line).flat_map(causal_chain));
-        let elections: Vec<usize> = newest_first(|event| *event == TraceEvent::Leads(true)).take(2).collect();
-        ranked.extend(&elections);
+
+        let latest_elections: Vec<usize> = self.newest_first(TraceEvent::is_election).take(2).collect();
+        ranked.extend(key_lines.into_iter().flat_map(causal_chain));
+        ranked.extend(&latest_elections);
         ranked.extend(failure.client.into_iter().flat_map(|client| self.path_of_command(client)));
 
-        // Add the last loss of each kind before the faults ended, because a node may still be waiting for one of these
-        // messages.
-        let faults_end = newest_first(TraceEvent::is_fault).next().map_or(0, |last| self.lines[last].time + DELAY);
-        let lost = newest_first(|event| matches!(event, TraceEvent::Lost(..)))
+        if is_stalled {
+            ranked.extend(self.last_losses().into_iter().take(MAX_LOSS_ROWS));
+        }
+        if let Some(election) = latest_elections.first() {
+            ranked.extend(causal_chain(*election).take(2));
+        }
+
+        // The last message and timer of each kind show what the nodes keep doing while they are stuck.
+        if is_stalled || failure.kind == FailureKind::Flood {
+            let steps = self.newest_first(|event| matches!(event, TraceEvent::Arrived(..) | TraceEvent::TimerFired(_)));
+            ranked.extend(distinct_by(steps, |position| self.kind(position)));
+        }
+
+        ranked.extend(latest_elections.into_iter().flat_map(causal_chain));
+        ranked.extend(self.broadcast_lines(&ranked));
+        distinct(ranked)
+    }
+
+    fn newest_first(&self, predicate: fn(&TraceEvent) -> bool) -> impl Iterator<Item = usize> {
+        (0..self.lines.len()).rev().filter(move |position| predicate(&self.lines[*position].event))
+    }
+
+    /// Returns `position`, its cause, the cause of that line, and so on.
+    fn causal_chain(&self, position: usize) -> impl Iterator<Item = usize> {
+        std::iter::successors(Some(position), |effect| self.lines[*effect].cause).take(MAX_CHAIN_LINES)
+    }
+
+    /// Returns the messages and records of the last command, which is representative of them all, largest first.
+    fn costliest_lines(&self) -> Vec<usize> {
+        let last_request = self.newest_first(|event| matches!(event, TraceEvent::Requested(_))).next().unwrap_or(0);
+        let size_of_line = |position: &usize| match &self.lines[*position].event {
+            TraceEvent::Arrived(packet, _) => packet.message.len(),
+            TraceEvent::Wrote(record) => record.len(),
+            _ => 0,
+        };
+
+        let mut positions: Vec<usize> =
+            (last_request..self.lines.len()).filter(|position| size_of_line(position) > 0).collect();
+        positions.sort_by_key(|position| Reverse(size_of_line(position)));
+        positions
+    }
+
+    /// Returns the line after the request in the path of the command that is delivered at `delivery`.
+    fn first_proposal_of(&self, delivery: usize) -> Option<usize> {
+        let TraceEvent::Delivered(command) = &self.lines[delivery].event else { return None };
+        let client = clients_in(&command.0).next()?;
+        self.path_of_command(client).nth(1)
+    }
+
+    /// Returns the last loss of each kind of message before the faults ended. A node may still be waiting for one.
+    fn last_losses(&self) -> Vec<usize> {
+        let faults_end = self.newest_first(TraceEvent::is_fault).next().map_or(0, |last| self.lines[last].time + DELAY);
+        let losses = self
+            .newest_first(|event| matches!(event, TraceEvent::Lost { .. }))
             .filter(|position| self.lines[*position].time <= faults_end);
-        ranked.extend(
-            distinct(lost.filter(|_| failure.kind == FailureKind::Stalled), |position| self.kind(position))
-                .into_iter()
-                .take(3),
-        );
-        ranked.extend(elections.first().into_iter().flat_map(|last| causal_chain(*last).take(2)));
+        distinct_by(losses, |position| self.kind(position))
+    }
 
-        // Add the last occurrence of each kind of message and timer, to show what the nodes keep doing while they are
-        // stuck.
-        let steps = newest_first(|event| matches!(event, TraceEvent::Arrived(..) | TraceEvent::TimerFired(_)));
-        let is_stuck = matches!(failure.kind, FailureKind::Stalled | FailureKind::Flood);
-        ranked.extend(distinct(steps.filter(|_| is_stuck), |position| self.kind(position)));
-        ranked.extend(elections.into_iter().flat_map(causal_chain));
+    /// Returns the lines of all the recipients of the `selected` messages.
+    fn broadcast_lines(&self, selected: &[usize]) -> Vec<usize> {
+        let sending_line = |position: &usize| self.lines[*position].packet().and(self.lines[*position].cause);
+        let causes: BTreeSet<usize> = selected.iter().filter_map(sending_line).collect();
 
-        ranked.splice(0..0, self.decisive_lines(failure));
-
-        // Add the other recipients of the selected messages.
-        let sending_line =
-            |position: &usize| self.lines[*position].cause.filter(|_| self.lines[*position].packet().is_some());
-        let causes: BTreeSet<usize> = ranked.iter().filter_map(sending_line).collect();
-        let selected = ranked.clone();
-        let has_selected_cause = |index: &usize| sending_line(index).is_some_and(|sender| causes.contains(&sender));
-        let shares_row = |index: &usize| selected.iter().any(|line| self.is_same_row(*line, *index));
-        ranked.extend((0..self.lines.len()).filter(has_selected_cause).filter(shares_row));
-
-        distinct(ranked, |position| position)
+        let has_selected_cause = |position: &usize| sending_line(position).is_some_and(|cause| causes.contains(&cause));
+        let shares_row = |position: &usize| selected.iter().any(|other| self.is_same_row(*other, *position));
+        (0..self.lines.len()).filter(has_selected_cause).filter(shares_row).collect()
     }
 
     /// Returns the lines that show how a client's command spread: the request that led to the first message containing
@@ -241,17 +284,13 @@ impl Trace {
         let carries_command = |packet: &Packet<Bytes>| {
             packet.from != packet.to && clients_in(&packet.message).any(|other| other == client)
         };
-        let first_arrival = self
-            .lines
-            .iter()
-            .position(|line| matches!(&line.event, TraceEvent::Arrived(packet, _) if carries_command(packet)));
-        let first_loss = self
-            .lines
-            .iter()
-            .position(|line| matches!(&line.event, TraceEvent::Lost(packet, _) if carries_command(packet)));
+        let is_arrival = |line: &Line| matches!(&line.event, TraceEvent::Arrived(packet, _) if carries_command(packet));
+        let is_loss = |line: &Line| matches!(&line.event, TraceEvent::Lost { packet, .. } if carries_command(packet));
+        let first_arrival = self.lines.iter().position(is_arrival);
+        let first_loss = self.lines.iter().position(is_loss);
 
-        let earlier_lines =
-            &self.lines[..first_arrival.into_iter().chain(first_loss).min().unwrap_or(self.lines.len())];
+        let first_message = first_arrival.into_iter().chain(first_loss).min().unwrap_or(self.lines.len());
+        let earlier_lines = &self.lines[..first_message];
         let request = earlier_lines.iter().rposition(|line| line.event == TraceEvent::Requested(command_of(client)));
         [request, first_arrival, first_loss].into_iter().flatten()
     }
@@ -265,7 +304,7 @@ impl Trace {
     /// an empty kind.
     pub(crate) fn kind(&self, position: usize) -> String {
         match &self.lines[position].event {
-            TraceEvent::Arrived(packet, _) | TraceEvent::Lost(packet, _) => {
+            TraceEvent::Arrived(packet, _) | TraceEvent::Lost { packet, .. } => {
                 self.format_message(packet).split([' ', '(']).next().unwrap_or_default().to_owned()
             }
             TraceEvent::TimerFired(timer) => format!("timer {}", timer.split([' ', '(']).next().unwrap_or_default()),
@@ -274,23 +313,26 @@ impl Trace {
     }
 
     /// Returns true if two lines differ only in their node, so that they can share a row.
-    fn is_same_row(&self, first: usize, second: usize) -> bool {
-        let one = &self.lines[first];
-        let other = &self.lines[second];
-        let is_same_message = |first: &Packet<Bytes>, second: &Packet<Bytes>| {
-            one.cause == other.cause && first.message == second.message && first.from == second.from
+    fn is_same_row(&self, position: usize, other_position: usize) -> bool {
+        let line = &self.lines[position];
+        let other_line = &self.lines[other_position];
+        let is_same_message = |packet: &Packet<Bytes>, other_packet: &Packet<Bytes>| {
+            line.cause == other_line.cause && packet.message == other_packet.message && packet.from == other_packet.from
         };
 
-        match (&one.event, &other.event) {
-            (TraceEvent::Arrived(first, note), TraceEvent::Arrived(second, other_note)) => {
-                is_same_message(first, second) && note == other_note
+        match (&line.event, &other_line.event) {
+            (TraceEvent::Arrived(packet, note), TraceEvent::Arrived(other_packet, other_note)) => {
+                is_same_message(packet, other_packet) && note == other_note
             }
-            (TraceEvent::Lost(first, _), TraceEvent::Lost(second, _)) => is_same_message(first, second),
-            (TraceEvent::Crashed(_) | TraceEvent::Started(_), _) => {
-                let has_same_disk = || self.records_before(first).last() == self.records_before(second).last();
-                one.event == other.event
-                    && one.time == other.time
-                    && (one.event == TraceEvent::Crashed(0) || has_same_disk())
+            (TraceEvent::Lost { packet, .. }, TraceEvent::Lost { packet: other_packet, .. }) => {
+                is_same_message(packet, other_packet)
+            }
+            (TraceEvent::Crashed(_) | TraceEvent::Started { .. }, _) => {
+                let has_same_disk =
+                    || self.records_before(position).last() == self.records_before(other_position).last();
+                line.event == other_line.event
+                    && line.time == other_line.time
+                    && (line.event == TraceEvent::Crashed(0) || has_same_disk())
             }
             _ => false,
         }
@@ -318,8 +360,10 @@ impl Trace {
         let last_record = || self.records_before(position).pop().map_or_else(|| "none".to_owned(), format_record);
 
         let text = match event {
-            TraceEvent::Started(false) => format!("{nodes}: start"),
-            TraceEvent::Started(true) => format!("{nodes}: restart, last record on the disk: {}", last_record()),
+            TraceEvent::Started { is_restart: false } => format!("{nodes}: start"),
+            TraceEvent::Started { is_restart: true } => {
+                format!("{nodes}: restart, last record on the disk: {}", last_record())
+            }
             TraceEvent::Requested(command) => format!("client → {nodes}: {command:?}"),
             TraceEvent::TimerFired(timer) => format!("{nodes}: timer {}", abbreviate(timer)),
             TraceEvent::Arrived(packet, note) => {
@@ -330,7 +374,9 @@ impl Trace {
                 let suffix: String = remarks.map(|remark| format!(", {remark}")).collect();
                 format!("{} → {nodes}{suffix}: {}", packet.from, self.format_message(packet))
             }
-            TraceEvent::Lost(packet, _) => format!("{} → {nodes}, lost: {}", packet.from, self.format_message(packet)),
+            TraceEvent::Lost { packet, .. } => {
+                format!("{} → {nodes}, lost: {}", packet.from, self.format_message(packet))
+            }
             TraceEvent::Wrote(record) => format!("{nodes} writes {}", format_record(record)),
             TraceEvent::Synced => format!("{nodes} syncs"),
             TraceEvent::Delivered(command) => format!("{nodes} delivers {command:?}"),
@@ -348,7 +394,11 @@ impl Trace {
 
 impl Line {
     const fn packet(&self) -> Option<&Packet<Bytes>> {
-        if let TraceEvent::Arrived(packet, _) | TraceEvent::Lost(packet, _) = &self.event { Some(packet) } else { None }
+        if let TraceEvent::Arrived(packet, _) | TraceEvent::Lost { packet, .. } = &self.event {
+            Some(packet)
+        } else {
+            None
+        }
     }
 }
 
@@ -356,13 +406,25 @@ impl TraceEvent {
     pub(crate) const fn is_fault(&self) -> bool {
         matches!(
             self,
-            Self::Fault(_) | Self::Crashed(_) | Self::Started(true) | Self::Lost(_, true) | Self::Arrived(_, Some(_))
+            Self::Fault(_)
+                | Self::Crashed(_)
+                | Self::Started { is_restart: true }
+                | Self::Lost { is_fault: true, .. }
+                | Self::Arrived(_, Some(_))
         )
+    }
+
+    pub(crate) const fn is_election(&self) -> bool {
+        matches!(self, Self::Leads(true))
     }
 }
 
+fn distinct(positions: impl IntoIterator<Item = usize>) -> Vec<usize> {
+    distinct_by(positions, |position| position)
+}
+
 /// Keeps only the first position with each key, preserving their order.
-fn distinct<K: Ord>(positions: impl IntoIterator<Item = usize>, key: impl Fn(usize) -> K) -> Vec<usize> {
+fn distinct_by<K: Ord>(positions: impl IntoIterator<Item = usize>, key: impl Fn(usize) -> K) -> Vec<usize> {
     let mut seen = BTreeSet::new();
     positions.into_iter().filter(|position| seen.insert(key(*position))).collect()
 }
@@ -380,7 +442,8 @@ fn abbreviate(text: &str) -> String {
         text = parts.fold(first, |text, part| {
             let rest = part.trim_start_matches(|character: char| character.is_ascii_digit());
             let digits = &part[..part.len() - rest.len()];
-            match rest.strip_prefix(suffix).filter(|_| rest != part && !text.ends_with(char::is_alphanumeric)) {
+            let is_number = !digits.is_empty() && !text.ends_with(char::is_alphanumeric);
+            match rest.strip_prefix(suffix).filter(|_| is_number) {
                 Some(end) if separator.is_empty() => format!("{text}{letter}{digits}{end}"),
                 Some(end) => format!("{text}{letter}{digits}{separator}{}", end.replacen(" }", "", 1)),
                 None => format!("{text}{prefix}{part}"),
@@ -402,7 +465,10 @@ pub(crate) fn truncate(text: &str, width: usize) -> String {
 
 /// The number of rows in a summary, unless its quorums need more.
 const SUMMARY_ROWS: usize = 20;
+const MAX_FAULT_ROWS: usize = SUMMARY_ROWS - 4;
+const MAX_LOSS_ROWS: usize = 3;
 const MAX_ROW_CHARS: usize = 120;
+const MAX_SAVED_LINE_CHARS: usize = 400;
 /// The number of rows that a summary may have in addition to its quorums.
 const MAX_EXTRA_ROWS: usize = 12;
 /// How many of these extra rows may show elections.

@@ -19,7 +19,7 @@ use crate::{plan::Plan, step::random};
 pub(crate) struct Watchdog {
     /// Incremented before and after each step of a node, so it is odd while a step is running.
     pub(crate) ticks: AtomicU64,
-    /// The plan that is currently running.
+    /// The plan (the sequence of commands and faults) that is currently running.
     pub(crate) plan: Mutex<Option<Plan>>,
     /// The total number of events in all runs so far.
     pub(crate) work: AtomicU64,
@@ -44,14 +44,18 @@ impl Watchdog {
     /// Returns true if the counter is still at `ticks` after this thread has done about `timeout` worth of computation.
     ///
     /// A clock would keep running while a busy machine runs other programs, whereas the computation is delayed just as
-    /// much as the grader. The student's `Drop` and `Debug` can also hang between two steps, but the grader has its own
-    /// work to do there, so it gets more time.
+    /// much as the grader.
     pub(crate) fn is_hung(&self, ticks: u64, timeout: Duration, has_finished: impl Fn() -> bool) -> bool {
-        let milliseconds = timeout.as_millis() * if ticks % 2 == 1 { 1 } else { 10 };
-        (0..milliseconds).all(|_| {
-            black_box((0..ITERATIONS_PER_MS).fold(black_box(0), |last, _| random(&[last])));
-            self.ticks.load(Relaxed) == ticks && !has_finished()
-        })
+        let is_in_step = ticks % 2 == 1;
+        let budget_ms = timeout.as_millis() * if is_in_step { 1 } else { BETWEEN_STEPS_FACTOR };
+
+        for _ in 0..budget_ms {
+            black_box((0..ITERATIONS_PER_MS).fold(black_box(0), |state, _| random(&[state])));
+            if self.ticks.load(Relaxed) != ticks || has_finished() {
+                return false;
+            }
+        }
+        true
     }
 
     /// Installs a panic hook that prints nothing and saves the location for [`describe_panic`](Self::describe_panic).
@@ -64,11 +68,17 @@ impl Watchdog {
 
     /// Returns a panic's location and the start of its message.
     pub(crate) fn describe_panic(panic: &(dyn Any + Send)) -> String {
-        let text = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());
-        let text: String = text.unwrap_or("no message").replace(char::is_control, " ").chars().take(200).collect();
-        format!("{}: `{text}`", PANIC_LOCATION.take())
+        let message =
+            panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());
+        let single_line = message.unwrap_or("no message").replace(char::is_control, " ");
+        let excerpt: String = single_line.chars().take(MAX_EXCERPT_CHARS).collect();
+        format!("{}: `{excerpt}`", PANIC_LOCATION.take())
     }
 }
 
 /// The iterations of the computation in `is_hung` that take a millisecond on a typical machine.
 const ITERATIONS_PER_MS: u32 = 250_000;
+/// How many times longer the timeout is between two steps. The student's `Drop` and `Debug` can hang there too, but the
+/// grader also has its own work to do.
+const BETWEEN_STEPS_FACTOR: u128 = 10;
+const MAX_EXCERPT_CHARS: usize = 200;

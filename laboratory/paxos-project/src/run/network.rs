@@ -13,20 +13,24 @@ use crate::{
 };
 
 impl TimedRun<'_> {
-    /// Schedules a message's arrival. A message from a node to itself arrives immediately and never has a fault.
+    /// Schedules a message's arrival. `line` is the trace line of the current event. A message from a node to itself
+    /// arrives immediately and never has a fault.
     pub(super) fn send(&mut self, packet: Packet<Bytes>, line: Option<usize>) {
         let from = packet.from;
         let to = packet.to;
+
         // A message that waited for a sync was caused by the step that produced it, not by the sync.
         let synced_machine = self.machines.get(&from).filter(|_| !self.world.has_unsynced(from));
         let cause = synced_machine.and_then(|machine| machine.causes.get(&packet.message)).map_or(line, |cause| *cause);
+
         self.ledger.record_holder(from, &packet.message);
         if from == to {
             self.schedule(0, Scheduled::Arrive { packet, cause, fate: Fate::Normal });
             return;
         }
 
-        self.costs = (self.costs.0 + 1, self.costs.1 + packet.message.len() as u64);
+        self.costs.messages += 1;
+        self.costs.bytes += packet.message.len() as u64;
         if self.has_latest_command(&packet) {
             self.latest_moments.push(Moment::Proposed);
         }
@@ -35,17 +39,38 @@ impl TimedRun<'_> {
         link.sent_count += 1;
         // The last two digits of the ID are the sender and the recipient. The rest is the message's number on its link.
         let message_id = link.sent_count * 100 + u64::from(from.0 * 10 + to.0);
-        let random_for = |purpose: u64| random(&[self.plan.seed, message_id, purpose]);
-        let delay = if self.plan.stage == Stage::Economy { FAR } else { 1 + random_for(3) % DELAY };
-        link.last_arrival = link.last_arrival.max(self.now + delay);
+        let link_delay = match self.plan.stage {
+            Stage::Economy => FAR,
+            _ => 1 + random(&[self.plan.seed, message_id, DELAY_SALT]) % DELAY,
+        };
+        link.last_arrival = link.last_arrival.max(self.now + link_delay);
+        let in_order_delay = link.last_arrival - self.now;
 
+        let fate = self.pick_fate(message_id);
+        if fate != Fate::Normal {
+            self.message_faults.push(message_id);
+        }
+
+        let extra_delay = if fate == Fate::Late { self.extra_delay(message_id) } else { 0 };
+        self.schedule(in_order_delay + extra_delay, Scheduled::Arrive { packet, cause, fate });
+    }
+
+    /// Picks a message's fault according to the current rates. A shrunk plan allows faults only for some messages.
+    fn pick_fate(&self, message_id: u64) -> Fate {
         let is_fault_allowed = self.plan.allowed_faults.as_ref().is_none_or(|allowed| allowed.contains(&message_id));
-        let fault = (0..3).find(|fault| is_fault_allowed && random_for(*fault as u64) % 100 < self.fault_rates[*fault]);
-        let fate = fault.map_or(Fate::Normal, |fault| [Fate::Lost, Fate::Duplicated, Fate::Late][fault]);
-        self.message_faults.extend(fault.map(|_| message_id));
+        let chance = |salt: u64, percent: u64| random(&[self.plan.seed, message_id, salt]) % 100 < percent;
 
-        let delay = link.last_arrival - self.now + if fate == Fate::Late { self.extra_delay(message_id) } else { 0 };
-        self.schedule(delay, Scheduled::Arrive { packet, cause, fate });
+        if !is_fault_allowed {
+            Fate::Normal
+        } else if chance(LOSS_SALT, self.fault_rates.lost) {
+            Fate::Lost
+        } else if chance(DUPLICATION_SALT, self.fault_rates.duplicated) {
+            Fate::Duplicated
+        } else if chance(LATENESS_SALT, self.fault_rates.late) {
+            Fate::Late
+        } else {
+            Fate::Normal
+        }
     }
 
     /// Delivers a message to its recipient, unless it is held back or lost. `sequence` is its sequence number in the
@@ -71,7 +96,8 @@ impl TimedRun<'_> {
         let is_blocked = link.is_cut || link.held.is_some();
         let index = self.world.network().binary_search(&packet).expect("the message is in flight");
         if is_blocked || matches!(fate, Fate::Lost | Fate::SenderCrashed) || !self.world.is_up(to) {
-            self.trace.add(self.now, to, cause, || TraceEvent::Lost(packet.clone(), fate == Fate::Lost));
+            let is_fault = fate == Fate::Lost;
+            self.trace.add(self.now, to, cause, || TraceEvent::Lost { packet: packet.clone(), is_fault });
             self.world.apply(&Choice::Drop(index), &mut ());
             return Ok(());
         }
@@ -94,9 +120,10 @@ impl TimedRun<'_> {
 
     /// Picks the extra delay of a late message. Short delays only reorder messages, while long ones outlast the next
     /// election.
-    fn extra_delay(&self, salt: u64) -> u64 {
-        let random_for = |purpose: u64| random(&[self.plan.seed, salt, purpose]);
-        1 + random_for(4) % [5, 30, 600][(random_for(5) % 3) as usize]
+    fn extra_delay(&self, delay_seed: u64) -> u64 {
+        let random_for = |salt: u64| random(&[self.plan.seed, delay_seed, salt]);
+        let max_delay = [5, 30, 600][(random_for(MAX_EXTRA_DELAY_SALT) % 3) as usize];
+        1 + random_for(EXTRA_DELAY_SALT) % max_delay
     }
 
     /// Returns true if the message contains the newest client's command.
@@ -107,3 +134,11 @@ impl TimedRun<'_> {
 
 /// The most messages that a link can hold back. Any further ones are lost.
 const MAX_HELD_MESSAGES: usize = 50;
+
+// These salts make the random choices for one message independent of each other.
+const LOSS_SALT: u64 = 0;
+const DUPLICATION_SALT: u64 = 1;
+const LATENESS_SALT: u64 = 2;
+const DELAY_SALT: u64 = 3;
+const EXTRA_DELAY_SALT: u64 = 4;
+const MAX_EXTRA_DELAY_SALT: u64 = 5;

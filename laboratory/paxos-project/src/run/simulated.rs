@@ -1,4 +1,4 @@
-//! Wraps the adapter in the traits that a `World`, the simulated cluster, requires of its processes.
+//! Implements the traits that a `World`, the simulated cluster from `paxos-sim`, requires of its nodes.
 
 use std::hash::{Hash, Hasher};
 
@@ -10,12 +10,12 @@ use paxos_process::{EffectsOf, EventOf, Process};
 
 use crate::{Adapter, Command};
 
-/// A student's node in a world.
+/// A student's node, wrapped so that a world can run it.
 #[derive(Debug)]
 pub(super) struct SimulatedNode {
     pub(super) adapter: Adapter,
-    /// A world starts its initial processes before anything can observe them. These processes therefore do nothing, and
-    /// a run begins by restarting them.
+    /// Whether the node ignores all events. A world starts its initial nodes before anything can observe them, so these
+    /// are placeholders, and a run begins by restarting them.
     pub(super) is_placeholder: bool,
 }
 
@@ -54,7 +54,8 @@ impl Process for SimulatedNode {
     }
 }
 
-/// The world's invariants can't interpret a student's messages, so the node reports nothing to them.
+/// Reports no messages, outputs, requests or state to the world's safety checks, because the grader can't interpret a
+/// student's types. `ledger.rs` checks safety instead.
 impl Observed for SimulatedNode {
     type Decree = u8;
 

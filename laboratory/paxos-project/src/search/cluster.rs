@@ -1,7 +1,9 @@
-//! The simulated cluster of a search run: its nodes, their disks and the messages in flight.
+//! The simulated cluster of a search run: its nodes, their disks and the messages in flight. Such a run has no clock
+//! and counts *turns*, each of which gives one leader a chance to act.
 //!
-//! A `World` from `paxos-sim` also maintains fingerprints, a history and a second copy of each process. The search
-//! needs none of these, and the more steps it can take the more bugs it finds, so it runs the adapters directly.
+//! The general simulator, `World` in `paxos-sim`, also maintains fingerprints, a history and a second copy of each
+//! node. The search needs none of these, and the more steps it can take the more bugs it finds, so it runs the nodes
+//! directly.
 
 use std::{collections::VecDeque, mem::take};
 
@@ -58,6 +60,13 @@ pub(super) struct InFlight {
     pub(super) is_duplicate: bool,
 }
 
+/// Whether a message arrives in the normal course of an exchange or from the backlog of delayed messages.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Timing {
+    OnTime,
+    Late,
+}
+
 /// One node, with its disk and timers.
 struct Machine {
     adapter: Adapter,
@@ -66,7 +75,7 @@ struct Machine {
     synced_len: usize,
     /// The messages that are waiting for a sync, each with the trace line that caused it.
     waiting: Vec<(Outgoing<Bytes>, Option<usize>)>,
-    /// The pending timers and their deadlines.
+    /// The pending timers, each preceded by its deadline.
     timers: Vec<(u64, Timer)>,
     /// The node's local time, which advances only when one of its timers fires.
     now: u64,
@@ -94,8 +103,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    pub(super) fn start(&mut self, node: NodeId, is_restart: bool) -> Result<(), Failure> {
-        let line = self.trace.add(self.turn, node, None, || TraceEvent::Started(is_restart));
+    pub(super) fn start(&mut self, node: NodeId) -> Result<(), Failure> {
+        let line = self.trace.add(self.turn, node, None, || TraceEvent::Started { is_restart: false });
         self.step_and_settle(node, Event::Start, line)
     }
 
@@ -103,21 +112,23 @@ impl<'a> Cluster<'a> {
     pub(super) fn restart(&mut self, node: NodeId, count_kept: impl FnOnce(usize) -> usize) -> Result<(), Failure> {
         let mut adapter = Adapter::new(self.design, node, self.nodes);
         let machine = self.machine(node);
-        let unsynced = machine.disk.len() - machine.synced_len;
-        let lost = unsynced - count_kept(unsynced);
+        let unsynced_count = machine.disk.len() - machine.synced_len;
+        let lost_count = unsynced_count - count_kept(unsynced_count);
         let mut disk = take(&mut machine.disk);
-        disk.truncate(disk.len() - lost);
+        disk.truncate(disk.len() - lost_count);
 
         for record in &disk {
             adapter.replay(record.clone());
         }
         *machine = Machine::new(adapter, disk);
-        self.work += self.machine(node).synced_len as u64 / 4;
+        self.work += self.machine(node).synced_len as u64 / REPLAYED_RECORDS_PER_STEP;
 
-        self.trace.add(self.turn, node, None, || TraceEvent::Crashed(lost));
+        self.trace.add(self.turn, node, None, || TraceEvent::Crashed(lost_count));
         self.ledger.record_crash(node);
         self.leaders.retain(|leader| *leader != node);
-        self.start(node, true)
+
+        let line = self.trace.add(self.turn, node, None, || TraceEvent::Started { is_restart: true });
+        self.step_and_settle(node, Event::Start, line)
     }
 
     /// Stops the disks of `nodes` from syncing, and lets all other disks resume.
@@ -127,7 +138,11 @@ impl<'a> Cluster<'a> {
             let fault = || TraceEvent::Fault(format!("the disks of {nodes} do not sync in this turn"));
             self.trace.add(self.turn, NodeId(1), None, fault);
         }
-        previously_stalled.iter().try_for_each(|node| self.settle(node))
+
+        for node in previously_stalled {
+            self.settle(node)?;
+        }
+        Ok(())
     }
 
     pub(super) fn send_request(&mut self, node: NodeId, client: usize) -> Result<(), Failure> {
@@ -162,9 +177,9 @@ impl<'a> Cluster<'a> {
     }
 
     /// Delivers a message, and then calls `settle` for its recipient.
-    pub(super) fn deliver_message(&mut self, message: InFlight, is_late: bool) -> Result<(), Failure> {
+    pub(super) fn deliver_message(&mut self, message: InFlight, timing: Timing) -> Result<(), Failure> {
         let node = message.packet.to;
-        self.receive(message, is_late)?;
+        self.receive(message, timing)?;
         self.settle(node)
     }
 
@@ -174,9 +189,14 @@ impl<'a> Cluster<'a> {
         self.work > MAX_STEPS_PER_RUN
     }
 
-    fn receive(&mut self, message: InFlight, is_late: bool) -> Result<(), Failure> {
+    fn receive(&mut self, message: InFlight, timing: Timing) -> Result<(), Failure> {
         let InFlight { packet, cause, is_duplicate, .. } = message;
-        let note = if is_duplicate { Some("again") } else { is_late.then_some("late") };
+        let note = match timing {
+            _ if is_duplicate => Some("again"),
+            Timing::Late => Some("late"),
+            Timing::OnTime => None,
+        };
+
         let line = self.trace.add(self.turn, packet.to, cause, || TraceEvent::Arrived(packet.clone(), note));
         self.ledger.record_holder(packet.to, &packet.message);
         self.step(packet.to, Event::Receive { from: packet.from, message: packet.message }, line)
@@ -192,7 +212,7 @@ impl<'a> Cluster<'a> {
     fn settle(&mut self, node: NodeId) -> Result<(), Failure> {
         while !self.is_out_of_budget() {
             if let Some(message) = self.loopback.pop_front() {
-                self.receive(message, false)?;
+                self.receive(message, Timing::OnTime)?;
             } else if self.stalled_disks.contains(node) || self.machine(node).waiting.is_empty() {
                 break;
             } else {
@@ -216,7 +236,7 @@ impl<'a> Cluster<'a> {
         let mut effects = std::mem::replace(&mut self.effects, Effects::new());
         let adapter = &mut self.machines[machine_index(node)].adapter;
         outcome::guard_step(self.watchdog, node, || adapter.step(event, &mut effects))?;
-        self.work += 1 + self.machine(node).timers.len() as u64 / 16;
+        self.work += 1 + self.machine(node).timers.len() as u64 / TIMERS_PER_STEP;
 
         for record in effects.records.drain(..) {
             self.work += record.len() as u64 / BYTES_PER_STEP;
@@ -254,9 +274,10 @@ impl<'a> Cluster<'a> {
 
             let packet = Packet { from, to, message: outgoing.message.clone() };
             let message = InFlight { packet, cause, turn: self.turn, is_duplicate: false };
+            let mut recent_messages = self.pending.iter().rev().take(DEDUPLICATION_WINDOW);
             if from == to {
                 self.loopback.push_back(message);
-            } else if self.pending.iter().rev().take(DEDUPLICATION_WINDOW).all(|other| other.packet != message.packet) {
+            } else if recent_messages.all(|other| other.packet != message.packet) {
                 self.pending.push(message);
             }
         }
@@ -275,6 +296,7 @@ impl<'a> Cluster<'a> {
 
         let leads = matches!(output, Output::Leads { .. });
         self.trace.add(self.turn, node, cause, || TraceEvent::Leads(leads));
+
         self.leaders.retain(|leader| *leader != node);
         if leads {
             self.leaders.push(node);
@@ -311,7 +333,7 @@ impl InFlight {
 
     /// Returns true if the bit for this message's kind is set in `kind_mask`.
     pub(super) fn matches_kinds(&self, kind_mask: u64) -> bool {
-        kind_mask >> self.kind() & 1 == 1
+        (kind_mask >> self.kind()) & 1 == 1
     }
 }
 
@@ -324,7 +346,10 @@ const MAX_SILENT_TIMEOUTS: usize = 1_000;
 /// A new message is dropped if it equals one of this many preceding messages. Otherwise, a design that retransmits
 /// would rarely have holes in its log.
 const DEDUPLICATION_WINDOW: usize = 16;
-/// The number of bytes that take as long to process as one step.
-const BYTES_PER_STEP: u64 = 64;
 /// The work budget of one run.
 const MAX_STEPS_PER_RUN: u64 = 300_000;
+
+// How much of each other kind of work counts as one step.
+const BYTES_PER_STEP: u64 = 64;
+const REPLAYED_RECORDS_PER_STEP: u64 = 4;
+const TIMERS_PER_STEP: u64 = 16;

@@ -1,5 +1,9 @@
 //! Executes a search run, one move at a time.
 //!
+//! A run consists of *turns*, in which a leader is elected and receives commands, and each turn consists of *moves*
+//! (see `turn.rs`). A scatter turn makes the logs diverge, a decide turn delivers commands, and a probe turn tests
+//! whether another majority preserves them. The run's *profile* sets the chance of each fault.
+//!
 //! Each step of the plan is a number that selects a move and seeds all its random choices. Any change to the moves or
 //! profiles therefore changes the meaning of saved runs, which `tests/project/saved.rs` detects. To change the search,
 //! add a new `Method`.
@@ -46,13 +50,8 @@ pub(crate) fn run_search(design: Design, plan: &Plan, watchdog: &Watchdog, trace
 
     let failure = run.execute().err();
     let Cluster { work, trace, .. } = run.cluster;
-    Outcome {
-        nodes: profile.nodes,
-        failure,
-        work: work + plan.steps.len() as u64 / 4,
-        message_faults: run.message_faults,
-        trace,
-    }
+    let work = work + plan.steps.len() as u64 / MOVES_PER_WORK_UNIT;
+    Outcome { nodes: profile.nodes, failure, work, message_faults: run.message_faults, trace }
 }
 
 /// A search run in progress.
@@ -81,7 +80,7 @@ struct SearchRun<'a> {
 impl SearchRun<'_> {
     fn execute(&mut self) -> Result<(), Failure> {
         for node in self.profile.nodes {
-            self.cluster.start(node, false)?;
+            self.cluster.start(node)?;
         }
 
         let mut previous_position = u64::MAX;
@@ -98,7 +97,7 @@ impl SearchRun<'_> {
 
             self.turn = Turn::from_step(*step);
             self.random = Random::new(random(&[self.plan.seed, *step]));
-            self.fault_id = step.wrapping_mul(10_000);
+            self.fault_id = step.wrapping_mul(FAULT_IDS_PER_MOVE);
 
             match Move::from_step(*step) {
                 Move::StallDisks => self.maybe_stall_disks()?,
@@ -107,10 +106,12 @@ impl SearchRun<'_> {
                 Move::Replicate if self.turn == Turn::Scatter => self.scatter()?,
                 Move::Replicate => self.decide()?,
                 Move::Heartbeat => self.maybe_send_heartbeats()?,
-                Move::LateToLeader => self.deliver_late(self.leader().into_iter().collect(), self.profile.late)?,
+                Move::LateToLeader => {
+                    self.deliver_late(self.leader().into_iter().collect(), self.profile.late_chance)?
+                }
                 Move::LateToAny => {
                     let recipients = self.random.one_of(&[self.group, self.profile.nodes, self.profile.nodes]);
-                    self.deliver_late(recipients, self.profile.late_after(self.turn))?;
+                    self.deliver_late(recipients, self.profile.late_chance_after(self.turn))?;
                 }
                 Move::Crash => self.maybe_crash()?,
             }
@@ -119,7 +120,7 @@ impl SearchRun<'_> {
     }
 
     fn maybe_stall_disks(&mut self) -> Result<(), Failure> {
-        if self.turn == Turn::Probe || !self.random.chance(self.profile.stalled_disks) {
+        if self.turn == Turn::Probe || !self.random.chance(self.profile.disk_stall_chance) {
             return Ok(());
         }
         let nodes = self.pick_nodes();
@@ -129,9 +130,11 @@ impl SearchRun<'_> {
     /// Crashes and restarts some nodes. A stalled disk matters only if its node crashes, so such nodes usually do.
     fn maybe_crash(&mut self) -> Result<(), Failure> {
         let candidates = self.pick_nodes();
-        let victims = if self.random.chance(self.profile.crashes) { candidates } else { NodeSet::EMPTY };
+        let victims = if self.random.chance(self.profile.crash_chance) { candidates } else { NodeSet::EMPTY };
         let stalled = if self.random.chance(80) { self.cluster.stalled_disks } else { NodeSet::EMPTY };
+
         for node in victims.union(stalled) {
+            // Usually, all unsynced records are lost.
             let random = &mut self.random;
             self.cluster.restart(node, |unsynced| if random.chance(25) { random.index(unsynced + 1) } else { 0 })?;
         }
@@ -140,65 +143,71 @@ impl SearchRun<'_> {
 
     /// Picks one random node, the leader, all followers or all nodes.
     fn pick_nodes(&mut self) -> NodeSet {
-        let all = self.profile.nodes;
-        let random_node = self.random.node(all).into_iter().collect();
+        let all_nodes = self.profile.nodes;
+        let random_node = self.random.node(all_nodes).into_iter().collect();
         let leader = self.leader().into_iter().collect();
-        let followers = all.difference(self.leaders());
-        self.random.one_of(&[random_node, leader, followers, followers, all])
+        let followers = all_nodes.difference(self.leaders());
+        self.random.one_of(&[random_node, leader, followers, followers, all_nodes])
     }
 
     /// Picks this turn's leader, either by bringing back an old leader or by holding an election.
     fn elect(&mut self) -> Result<(), Failure> {
         self.delay_all();
+
         let latest_leader: NodeSet = self.cluster.leaders.last().copied().into_iter().collect();
         let old_leader = self.random.node(self.leaders().difference(latest_leader));
-        self.returning_leader = old_leader.filter(|_| self.random.chance(self.profile.old_leader_returns));
+        self.returning_leader = old_leader.filter(|_| self.random.chance(self.profile.old_leader_chance));
         if self.returning_leader.is_some() {
             return Ok(());
         }
 
-        // Pick a candidate.
-        let avoids_last_group = self.random.chance(self.profile.different_voters) || self.turn == Turn::Probe;
+        let avoids_last_group = self.random.chance(self.profile.different_voters_chance) || self.turn == Turn::Probe;
         let avoided = if avoids_last_group { self.group } else { NodeSet::EMPTY };
-        let others = self.profile.nodes.difference(latest_leader);
-        let former_leaders = self.followers.keys().copied().collect();
-        let outsiders = others.difference(avoided);
-        let preferred = self.random.one_of(&[outsiders, outsiders, outsiders.intersection(former_leaders), others]);
-        let prefers_former_leader = self.random.chance(self.profile.stalled_candidate)
-            || self.profile.leaders_alternate && self.turn != Turn::Probe;
-        let preferred = if prefers_former_leader { others.intersection(former_leaders) } else { preferred };
-        let candidate = [preferred, outsiders, others].into_iter().find_map(|nodes| self.random.node(nodes));
-        let Some(candidate) = candidate else { return Ok(()) };
+        let eligible = self.profile.nodes.difference(latest_leader);
+        let Some(candidate) = self.pick_candidate(eligible, avoided) else { return Ok(()) };
 
         // In a scatter turn, some profiles disrupt the election.
-        if self.random.chance(self.profile.stalled_candidate) && self.turn == Turn::Scatter {
+        if self.random.chance(self.profile.candidate_stall_chance) && self.turn == Turn::Scatter {
             self.cluster.stall_disks(NodeSet::only(candidate))?;
         }
         if self.profile.loses_election && self.turn == Turn::Scatter {
             self.pick_group(candidate, self.majority() - 1, avoided);
             self.cluster.fire_timers(candidate)?;
-            return self.exchange(MAX_HOPS, 0, Until::Quiet);
+            return self.exchange(MAX_HOPS, NO_DELAYS, Until::Quiet);
         }
         if self.profile.times_out_early && self.turn == Turn::Scatter {
             return self.time_out_early(candidate);
         }
 
         // Pick the voters. A node with a stalled disk may not vote in time, so the group may need a spare.
-        let spare = usize::from(self.random.chance(if self.cluster.stalled_disks.is_empty() { 5 } else { 70 }));
-        self.pick_group(candidate, self.majority() + spare, avoided);
-        let rival = self
-            .random
-            .node(others.difference(self.group))
-            .filter(|_| self.random.chance(self.profile.rival_campaigns()));
-        if let Some(rival) = rival {
+        let spare_chance = if self.cluster.stalled_disks.is_empty() { 5 } else { 70 };
+        let spare_count = usize::from(self.random.chance(spare_chance));
+        self.pick_group(candidate, self.majority() + spare_count, avoided);
+
+        if let Some(rival) = self.random.node(eligible.difference(self.group))
+            && self.random.chance(self.profile.rival_campaign_chance())
+        {
             self.cluster.fire_timers(rival)?;
         }
 
-        if self.turn == Turn::Scatter && self.random.chance(self.profile.abandoned_campaigns()) {
+        if self.turn == Turn::Scatter && self.random.chance(self.profile.abandoned_campaign_chance()) {
             self.cluster.fire_timers(candidate)?;
-            return self.exchange(1, 0, Until::Quiet);
+            return self.exchange(1, NO_DELAYS, Until::Quiet);
         }
         self.campaign(candidate)
+    }
+
+    /// Picks a candidate among `eligible`, usually one that isn't in `avoided`. Some profiles prefer a former leader.
+    fn pick_candidate(&mut self, eligible: NodeSet, avoided: NodeSet) -> Option<NodeId> {
+        let former_leaders = self.followers.keys().copied().collect();
+        let outsiders = eligible.difference(avoided);
+        let usual_pool = self.random.one_of(&[outsiders, outsiders, outsiders.intersection(former_leaders), eligible]);
+
+        let prefers_former_leader = self.random.chance(self.profile.candidate_stall_chance)
+            || (self.profile.leaders_alternate && self.turn != Turn::Probe);
+        let preferred = if prefers_former_leader { eligible.intersection(former_leaders) } else { usual_pool };
+
+        [preferred, outsiders, eligible].into_iter().find_map(|nodes| self.random.node(nodes))
     }
 
     /// Makes a candidate time out repeatedly while its messages are in flight. An election may take several round
@@ -208,7 +217,7 @@ impl SearchRun<'_> {
         for _ in 0..self.random.one_of(&[2, 2, 3]) {
             self.cluster.fire_timers(candidate)?;
             let hops = self.random.below(4);
-            self.exchange(hops, 0, Until::Quiet)?;
+            self.exchange(hops, NO_DELAYS, Until::Quiet)?;
             self.delay_all();
         }
         Ok(())
@@ -223,10 +232,11 @@ impl SearchRun<'_> {
             let mut elapsed_ms = 0;
             for attempt in 0..MAX_CAMPAIGN_ATTEMPTS {
                 elapsed_ms += self.cluster.fire_timers(node)?;
-                self.exchange(MAX_HOPS, 0, until)?;
+                self.exchange(MAX_HOPS, NO_DELAYS, until)?;
                 if self.has_reached(until) {
                     return Ok(());
                 }
+
                 if attempt > 0 && (elapsed_ms >= CAMPAIGN_TIMEOUT_MS || self.cluster.leaders.contains(&node)) {
                     break;
                 }
@@ -238,29 +248,31 @@ impl SearchRun<'_> {
     /// Sends commands to this turn's leader. Some are retries by clients from earlier turns that have had no response.
     fn submit_commands(&mut self) -> Result<(), Failure> {
         let Some(leader) = self.leader() else { return Ok(()) };
-        let earlier_clients = self.cluster.ledger.clients.len();
-        if earlier_clients == 0 {
+        let earlier_client_count = self.cluster.ledger.clients.len();
+        if earlier_client_count == 0 {
             self.decide_in_rounds(leader)?;
         }
 
         let usual_count = match self.turn {
-            Turn::Scatter if earlier_clients < 3 => self.random.one_of(self.profile.command_counts),
+            Turn::Scatter if earlier_client_count < 3 => self.random.one_of(self.profile.command_counts),
             Turn::Scatter => self.random.one_of(&[0, 0, 1]),
-            Turn::Decide => u64::from(self.random.chance(65) || earlier_clients == 0),
+            Turn::Decide => u64::from(self.random.chance(65) || earlier_client_count == 0),
             Turn::Probe => 1,
         };
         let command_count =
-            if earlier_clients == 0 { self.profile.burst_size.unwrap_or(usual_count) } else { usual_count };
+            if earlier_client_count == 0 { self.profile.burst_size.unwrap_or(usual_count) } else { usual_count };
 
         for _ in 0..command_count {
             let clients = &mut self.cluster.ledger.clients;
-            let recent_client = earlier_clients.checked_sub(1 + self.random.index(2));
-            let is_retry = self.random.chance(self.profile.retried) && self.turn != Turn::Probe;
-            let client =
-                recent_client.filter(|client| is_retry && clients[*client].response.is_none()).unwrap_or_else(|| {
+            let recent_client = earlier_client_count.checked_sub(1 + self.random.index(2));
+            let is_retry = self.random.chance(self.profile.retry_chance) && self.turn != Turn::Probe;
+            let client = match recent_client {
+                Some(client) if is_retry && clients[client].response.is_none() => client,
+                _ => {
                     clients.push(Default::default());
                     clients.len() - 1
-                });
+                }
+            };
             self.cluster.send_request(leader, client)?;
         }
         Ok(())
@@ -268,14 +280,15 @@ impl SearchRun<'_> {
 
     /// Decides commands one at a time, so that the log grows long even if a design batches a whole burst into one slot.
     fn decide_in_rounds(&mut self, leader: NodeId) -> Result<(), Failure> {
-        for client in 0..self.profile.rounds as usize {
+        for client in 0..self.profile.sequential_commands as usize {
             self.cluster.ledger.clients.push(Default::default());
             self.cluster.send_request(leader, client)?;
-            self.exchange(MAX_HOPS, 0, Until::Quiet)?;
+            self.exchange(MAX_HOPS, NO_DELAYS, Until::Quiet)?;
+
             // A design may wait for a timer before it sends a batch.
             if self.cluster.ledger.log_len() <= client {
                 self.cluster.fire_timers(leader)?;
-                self.exchange(MAX_HOPS, 0, Until::Quiet)?;
+                self.exchange(MAX_HOPS, NO_DELAYS, Until::Quiet)?;
             }
             self.initial_log_len = self.cluster.ledger.log_len();
         }
@@ -285,44 +298,44 @@ impl SearchRun<'_> {
     /// Lets the leader's proposals reach only a few nodes, so that the logs diverge.
     fn scatter(&mut self) -> Result<(), Failure> {
         let Some(leader) = self.leader() else { return Ok(()) };
-        let is_isolated = self.random.chance(self.profile.isolated_leader);
+        let is_isolated = self.random.chance(self.profile.isolation_chance);
         let group_size = if is_isolated { 1 } else { self.random.one_of(&[2, 2, 2, 2, self.majority()]) };
         let avoided =
             if self.profile.leaders_alternate { self.profile.nodes.difference(self.leaders()) } else { NodeSet::EMPTY };
         self.pick_group(leader, group_size, avoided);
         self.followers.insert(leader, self.group);
 
-        let has_holes = self.random.chance(self.profile.holes);
+        let has_holes = self.random.chance(self.profile.hole_chance);
         let hops = self.random.one_of(&[1, 1, 1, 2]);
         if has_holes && self.random.chance(50) {
             // Delay every message that doesn't contain the latest command.
             let client_count = self.cluster.ledger.clients.len();
             self.delay_if(|message| clients_in(&message.packet.message).all(|client| client + 1 < client_count));
-            return self.exchange(hops, 0, Until::Quiet);
+            return self.exchange(hops, NO_DELAYS, Until::Quiet);
         }
-        self.exchange(hops, if has_holes { 50 } else { 0 }, Until::Quiet)
+
+        let delay_percent = if has_holes { 50 } else { NO_DELAYS };
+        self.exchange(hops, delay_percent, Until::Quiet)
     }
 
     /// Lets the leader exchange messages with a majority, so that it can deliver commands.
     fn decide(&mut self) -> Result<(), Failure> {
         let Some(leader) = self.leader() else { return Ok(()) };
-        if self.returning_leader.is_some() || self.turn == Turn::Decide && self.random.chance(50) {
-            let avoided = if self.random.chance(self.profile.different_voters) {
-                self.rival_groups(leader)
-            } else {
-                NodeSet::EMPTY
-            };
+        if self.returning_leader.is_some() || (self.turn == Turn::Decide && self.random.chance(50)) {
+            let avoids_rivals = self.random.chance(self.profile.different_voters_chance);
+            let avoided = if avoids_rivals { self.rival_groups(leader) } else { NodeSet::EMPTY };
             self.pick_group(leader, self.majority(), avoided);
         }
         let group = self.group;
         self.followers.insert(leader, group);
 
         let has_long_log = self.profile.burst_size.is_some();
-        let stops_at_delivery =
-            self.turn == Turn::Decide && !(has_long_log && self.cluster.turn == 1) && self.random.chance(60);
+        let is_building_long_log = has_long_log && self.cluster.turn == 1;
+        let stops_at_delivery = self.turn == Turn::Decide && !is_building_long_log && self.random.chance(60);
         let until = if stops_at_delivery { Until::Delivered(self.initial_log_len) } else { Until::Quiet };
+
         if let Some(last_kind) = self.cluster.pending.last().map(InFlight::kind)
-            && self.random.chance(self.profile.one_kind_first)
+            && self.random.chance(self.profile.one_kind_first_chance)
         {
             self.delay_if(|message| message.kind() != last_kind);
         }
@@ -331,11 +344,12 @@ impl SearchRun<'_> {
         self.group = NodeSet::only(leader);
         for follower in group.without(leader) {
             self.group.insert(follower);
-            self.exchange(MAX_HOPS, self.profile.delayed, until)?;
+            self.exchange(MAX_HOPS, self.profile.delay_chance, until)?;
         }
 
         // A design may need several timeouts to repair a follower's log.
-        for _ in 0..if has_long_log { 24 } else { 3 } {
+        let max_timeouts = if has_long_log { 24 } else { 3 };
+        for _ in 0..max_timeouts {
             let log_len = self.cluster.ledger.log_len();
             let is_done = if has_long_log && !stops_at_delivery {
                 log_len >= self.cluster.ledger.clients.len()
@@ -345,8 +359,9 @@ impl SearchRun<'_> {
             if is_done || !self.cluster.leaders.contains(&leader) {
                 break;
             }
+
             self.cluster.fire_timers(leader)?;
-            self.exchange(MAX_HOPS, 0, until)?;
+            self.exchange(MAX_HOPS, NO_DELAYS, until)?;
         }
         Ok(())
     }
@@ -366,7 +381,7 @@ impl SearchRun<'_> {
 
                 self.cluster.fire_timers(leader)?;
                 let hops = self.random.one_of(&[1, 1, 1, 1, 1, MAX_HOPS]);
-                self.exchange(hops, self.profile.delayed, Until::Quiet)?;
+                self.exchange(hops, self.profile.delay_chance, Until::Quiet)?;
             }
         }
         self.group = saved_group;
@@ -411,3 +426,7 @@ const MAX_HOPS: u64 = 6;
 const MAX_CAMPAIGN_ATTEMPTS: u64 = 50;
 /// A node also gives up once it has made at least two attempts that took this long in total.
 const CAMPAIGN_TIMEOUT_MS: u64 = 600;
+/// The delay percentage of an exchange in which no message is delayed at random.
+const NO_DELAYS: u64 = 0;
+const FAULT_IDS_PER_MOVE: u64 = 10_000;
+const MOVES_PER_WORK_UNIT: u64 = 4;

@@ -1,4 +1,7 @@
-//! The profile of a search run: its nodes, its opening turns and the frequency of each fault.
+//! The profile of a search run: its nodes, its opening turns and the frequency of each fault. It also defines the
+//! search's random number generator.
+//!
+//! In a *scatter* turn, a leader's proposals reach only a few nodes. In a *decide* turn, they reach a majority.
 //!
 //! Each run omits some kinds of fault, because one fault can hide a bug that another would expose (swarm testing; Groce
 //! et al., ISSTA 2012).
@@ -16,39 +19,39 @@ use crate::{
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Profile {
     pub(super) nodes: NodeSet,
-    /// The possible sequences of turns before the final decision and its probe.
+    /// The possible sequences of turns before the last decide turn.
     pub(super) openings: &'static [&'static [Turn]],
     /// The possible numbers of commands for the leader of a scatter turn.
     pub(super) command_counts: &'static [u64],
     /// The chance that none of that leader's proposals arrive.
-    pub(super) isolated_leader: u64,
+    pub(super) isolation_chance: u64,
     /// The chance that only some of its proposals arrive, which leaves holes in the logs.
-    pub(super) holes: u64,
+    pub(super) hole_chance: u64,
     /// The chance that an election avoids the nodes of the previous group.
-    pub(super) different_voters: u64,
+    pub(super) different_voters_chance: u64,
     /// The chance that an old leader continues instead of a new one being elected.
-    pub(super) old_leader_returns: u64,
+    pub(super) old_leader_chance: u64,
     /// The chance that a leader's timers fire at the end of a turn.
-    pub(super) heartbeats: u64,
+    pub(super) base_heartbeat_chance: u64,
     /// The chance that only one kind of the leader's messages arrives at first, such as its proposals without its
     /// heartbeats.
-    pub(super) one_kind_first: u64,
+    pub(super) one_kind_first_chance: u64,
     /// The chance that a message within a deciding majority is delayed.
-    pub(super) delayed: u64,
+    pub(super) delay_chance: u64,
     /// The chance that a message arrives a second time, either immediately or in a later turn.
-    pub(super) duplicated: u64,
+    pub(super) duplication_chance: u64,
     /// The chance that messages from earlier turns arrive.
-    pub(super) late: u64,
+    pub(super) late_chance: u64,
     /// The chance that the messages within a group arrive in random order.
-    pub(super) reordered: u64,
+    pub(super) reorder_chance: u64,
     /// The chance that a client resends its command, so that the same value is proposed more than once.
-    pub(super) retried: u64,
+    pub(super) retry_chance: u64,
     /// The chance that some nodes crash and restart in a turn.
-    pub(super) crashes: u64,
+    pub(super) crash_chance: u64,
     /// The chance that some disks stop syncing for the rest of a turn.
-    pub(super) stalled_disks: u64,
+    pub(super) disk_stall_chance: u64,
     /// The chance that a candidate's disk doesn't sync during its turn.
-    pub(super) stalled_candidate: u64,
+    pub(super) candidate_stall_chance: u64,
     /// Whether a leader scatters its proposals to earlier leaders, one of which is the next candidate.
     pub(super) leaders_alternate: bool,
     /// Whether the candidate in a scatter turn reaches too few nodes to win.
@@ -57,12 +60,12 @@ pub(super) struct Profile {
     pub(super) times_out_early: bool,
     /// In a run with a long log, the number of commands that the first leader receives at once.
     pub(super) burst_size: Option<u64>,
-    /// The number of commands that the first leader receives before all others, each after the previous one is
-    /// delivered.
-    pub(super) rounds: u64,
+    /// The number of commands that the first leader decides one at a time, before it receives any others.
+    pub(super) sequential_commands: u64,
 }
 
-/// The lengths of long logs. Each exceeds some of the limits that a design may place on a batch or a number.
+/// The numbers of commands in a long log. Each exceeds some of the limits that a design may place on a batch or a
+/// number.
 pub(super) const BURST_SIZES: [u64; 3] = [70, 270, 1_100];
 
 impl Profile {
@@ -71,61 +74,71 @@ impl Profile {
         let mut random = Random::new(plan.seed);
         let baseline = Self::baseline(plan.stage, &mut random);
 
-        if plan.method == Method::LongLogSearch {
-            let burst_size = BURST_SIZES[(plan.seed % BURST_SIZES.len() as u64) as usize];
-            // The longer logs get only a few runs, so keep those runs simple.
-            let openings: &[&[Turn]] = match burst_size == BURST_SIZES[0] {
-                true => &[&[], &[Scatter], &[Scatter; 2], &[Scatter; 2], &[Scatter; 2]],
-                false => &[&[], &[], &[], &[Scatter; 2]],
-            };
-            return Self { openings, burst_size: Some(burst_size), isolated_leader: 90, stalled_disks: 0, ..baseline };
-        }
-        if plan.method == Method::PastSearch {
-            return baseline.with_past_messages(plan.stage, &mut random);
-        }
-
-        let three_nodes = Self { nodes: NodeSet::first(3), stalled_disks: 0, retried: 0, ..baseline };
-        if plan.method == Method::RoundSearch {
-            let openings: &[&[Turn]] = &[&[], &[Scatter], &[Scatter], &[Scatter]];
-            let heartbeats = random.one_of(&[0, 100, 100]);
-            return Self { openings, rounds: BURST_SIZES[0], isolated_leader: 100, heartbeats, ..three_nodes };
-        }
-        if plan.method == Method::TimeoutSearch {
-            let nodes = baseline.nodes;
-            return Self {
-                nodes,
+        match plan.method {
+            Method::LongLogSearch => baseline.with_burst(BURST_SIZES[(plan.seed % BURST_SIZES.len() as u64) as usize]),
+            Method::OldMessageSearch => baseline.with_old_messages(plan.stage, &mut random),
+            Method::RoundSearch => Self {
+                nodes: NodeSet::first(3),
+                openings: &[&[], &[Scatter], &[Scatter], &[Scatter]],
+                sequential_commands: BURST_SIZES[0],
+                isolation_chance: 100,
+                base_heartbeat_chance: random.one_of(&[0, 100, 100]),
+                disk_stall_chance: 0,
+                retry_chance: 0,
+                ..baseline
+            },
+            Method::TimeoutSearch => Self {
                 openings: &[&[Scatter]],
                 times_out_early: true,
-                old_leader_returns: 80,
-                late: 70,
-                ..three_nodes
-            };
+                old_leader_chance: 80,
+                late_chance: 70,
+                disk_stall_chance: 0,
+                retry_chance: 0,
+                ..baseline
+            },
+            _ => Self::pick_short_log_profile(baseline, plan.stage, &mut random),
         }
+    }
 
+    /// Returns a profile in which the first leader receives `burst_size` commands at once.
+    fn with_burst(self, burst_size: u64) -> Self {
+        // The longer logs get only a few runs, so keep those runs simple.
+        let openings: &[&[Turn]] = if burst_size == BURST_SIZES[0] {
+            &[&[], &[Scatter], &[Scatter; 2], &[Scatter; 2], &[Scatter; 2]]
+        } else {
+            &[&[], &[], &[], &[Scatter; 2]]
+        };
+        Self { openings, burst_size: Some(burst_size), isolation_chance: 90, disk_stall_chance: 0, ..self }
+    }
+
+    /// Picks one of the profiles of an ordinary search run. The last one needs restarts, so only stage 4 uses it.
+    fn pick_short_log_profile(baseline: Self, stage: Stage, random: &mut Random) -> Self {
         let five_nodes = NodeSet::first(5);
-        match random.below(if plan.stage == Stage::Restart { 6 } else { 5 }) {
+        let profile_count = if stage == Stage::Restart { 6 } else { 5 };
+
+        match random.below(profile_count) {
             // Leaders replace each other, and none of them gets a reply.
             0 => Self {
                 openings: &[&[Scatter; 2], &[Scatter; 3], &[Scatter; 4], &[Scatter; 4]],
-                isolated_leader: 100,
+                isolation_chance: 100,
                 ..baseline
             },
             // Proposals are lost, which leaves holes in the logs.
             1 => Self {
                 openings: &[&[Scatter], &[Scatter], &[Scatter; 2]],
                 command_counts: &[2, 2, 2, 3],
-                holes: 100,
-                delayed: random.one_of(&[0, 40]),
+                hole_chance: 100,
+                delay_chance: random.one_of(&[0, 40]),
                 ..baseline
             },
             // An old leader keeps a minority, and late messages cross the partition.
             2 => Self {
                 nodes: five_nodes,
                 openings: &[&[Scatter], &[Decide, Scatter], &[Decide, Scatter]],
-                heartbeats: 80,
-                late: 70,
-                crashes: baseline.crashes / 4,
-                stalled_disks: 0,
+                base_heartbeat_chance: 80,
+                late_chance: 70,
+                crash_chance: baseline.crash_chance / 4,
+                disk_stall_chance: 0,
                 ..baseline
             },
             // A node leads again and receives the replies to its earlier attempt.
@@ -133,51 +146,51 @@ impl Profile {
                 nodes: five_nodes,
                 openings: &[&[Scatter], &[Scatter; 2], &[Scatter; 2], &[Scatter, Decide]],
                 command_counts: &[1, 1, 1, 4],
-                isolated_leader: 15,
-                different_voters: random.one_of(&[40, 90]),
-                late: 60,
+                isolation_chance: 15,
+                different_voters_chance: random.one_of(&[40, 90]),
+                late_chance: 60,
                 ..baseline
             },
-            4 => baseline.with_mixed_faults(&mut random),
+            4 => baseline.with_mixed_faults(random),
             // A node crashes with unsynced records and then repeats its attempt.
             _ => Self {
                 openings: &[&[Scatter], &[Scatter], &[Scatter; 2]],
-                different_voters: 20,
-                duplicated: 50,
-                late: random.one_of(&[0, 90]),
-                stalled_candidate: 80,
-                crashes: 20,
-                stalled_disks: 0,
+                different_voters_chance: 20,
+                duplication_chance: 50,
+                late_chance: random.one_of(&[0, 90]),
+                candidate_stall_chance: 80,
+                crash_chance: 20,
+                disk_stall_chance: 0,
                 ..baseline
             },
         }
     }
 
     /// The chance that a second node campaigns at the same time.
-    pub(super) const fn rival_campaigns(&self) -> u64 {
-        self.late / 3
+    pub(super) const fn rival_campaign_chance(&self) -> u64 {
+        self.late_chance / 3
     }
 
     /// The chance that a campaign ends before its first replies arrive.
-    pub(super) const fn abandoned_campaigns(&self) -> u64 {
-        self.late / 5
+    pub(super) const fn abandoned_campaign_chance(&self) -> u64 {
+        self.late_chance / 5
     }
 
     /// The chance that late messages reach a candidate before each hop of its campaign.
-    pub(super) const fn late_during_elections(&self) -> u64 {
-        self.late / 2
+    pub(super) const fn late_chance_in_election(&self) -> u64 {
+        self.late_chance / 2
     }
 
     /// The chance that late messages arrive at the end of a turn. It is lower after a scatter turn, where they would
     /// make the logs converge again.
-    pub(super) const fn late_after(&self, turn: Turn) -> u64 {
-        if matches!(turn, Scatter) { self.late / 6 } else { self.late }
+    pub(super) const fn late_chance_after(&self, turn: Turn) -> u64 {
+        if matches!(turn, Scatter) { self.late_chance / 6 } else { self.late_chance }
     }
 
     /// The chance that a leader sends heartbeats. It is lower for a scattering leader, whose heartbeats would spread
     /// its proposals.
     pub(super) const fn heartbeat_chance(&self, is_scattering: bool) -> u64 {
-        if is_scattering { self.heartbeats / 8 } else { self.heartbeats }
+        if is_scattering { self.base_heartbeat_chance / 8 } else { self.base_heartbeat_chance }
     }
 
     /// Returns the profile with few faults on which all the others are based.
@@ -187,57 +200,66 @@ impl Profile {
             nodes: NodeSet::first(random.one_of(&[3, 3, 3, 3, 5])),
             openings: &[&[], &[Scatter], &[Scatter], &[Decide], &[Scatter; 2], &[Decide, Scatter], &[Scatter; 3]],
             command_counts: &[1],
-            isolated_leader: 0,
-            holes: 0,
-            different_voters: 90,
-            old_leader_returns: 0,
-            heartbeats: 0,
-            one_kind_first: 50,
-            delayed: 0,
-            duplicated: 0,
-            late: 0,
-            reordered: random.one_of(&[0, 50]),
-            retried: random.one_of(&[0, 0, 0, 50]),
-            crashes: if has_crashes { random.one_of(&[20, 50, 80]) } else { 0 },
-            stalled_disks: if has_crashes { random.one_of(&[0, 0, 15, 30]) } else { 0 },
-            stalled_candidate: 0,
+            isolation_chance: 0,
+            hole_chance: 0,
+            different_voters_chance: 90,
+            old_leader_chance: 0,
+            base_heartbeat_chance: 0,
+            one_kind_first_chance: 50,
+            delay_chance: 0,
+            duplication_chance: 0,
+            late_chance: 0,
+            reorder_chance: random.one_of(&[0, 50]),
+            retry_chance: random.one_of(&[0, 0, 0, 50]),
+            crash_chance: if has_crashes { random.one_of(&[20, 50, 80]) } else { 0 },
+            disk_stall_chance: if has_crashes { random.one_of(&[0, 0, 15, 30]) } else { 0 },
+            candidate_stall_chance: 0,
             leaders_alternate: false,
             loses_election: false,
             times_out_early: false,
             burst_size: None,
-            rounds: 0,
+            sequential_commands: 0,
         }
     }
 
     /// Returns a profile that confronts a node with messages that it sent or received long ago, before its state
     /// changed.
-    fn with_past_messages(self, stage: Stage, random: &mut Random) -> Self {
-        let five_nodes = Self { nodes: NodeSet::first(5), late: 100, stalled_disks: 0, retried: 0, ..self };
+    fn with_old_messages(self, stage: Stage, random: &mut Random) -> Self {
+        let five_nodes =
+            Self { nodes: NodeSet::first(5), late_chance: 100, disk_stall_chance: 0, retry_chance: 0, ..self };
         match (stage, random.below(4)) {
             // The node's disk stalled while messages were duplicated, and it restarted. Then the old leaders continue.
             (Stage::Restart, 0) => Self {
                 nodes: NodeSet::first(3),
                 openings: &[&[Scatter; 2]],
-                isolated_leader: 100,
-                old_leader_returns: 90,
-                duplicated: 70,
-                stalled_disks: 40,
+                isolation_chance: 100,
+                old_leader_chance: 90,
+                duplication_chance: 70,
+                disk_stall_chance: 40,
                 ..self
             },
             // The node has restarted.
-            (Stage::Restart, _) => {
-                Self { openings: &[&[Scatter]], isolated_leader: 100, one_kind_first: 80, crashes: 100, ..five_nodes }
-            }
+            (Stage::Restart, _) => Self {
+                openings: &[&[Scatter]],
+                isolation_chance: 100,
+                one_kind_first_chance: 80,
+                crash_chance: 100,
+                ..five_nodes
+            },
             // The node lost an election and tries again.
-            (_, 0) => {
-                Self { openings: &[&[Scatter]], loses_election: true, different_voters: 0, late: 0, ..five_nodes }
-            }
+            (_, 0) => Self {
+                openings: &[&[Scatter]],
+                loses_election: true,
+                different_voters_chance: 0,
+                late_chance: 0,
+                ..five_nodes
+            },
             // The node led, followed another leader, and now leads again.
             _ => Self {
                 openings: &[&[Scatter; 2]],
                 command_counts: &[1, 2, 3],
                 leaders_alternate: true,
-                late: random.one_of(&[30, 100]),
+                late_chance: random.one_of(&[30, 100]),
                 ..five_nodes
             },
         }
@@ -248,14 +270,14 @@ impl Profile {
         Self {
             nodes: NodeSet::first(random.one_of(&[3, 3, 5])),
             command_counts: random.one_of::<&[u64]>(&[&[1], &[0, 1, 1], &[0, 1, 2, 2]]),
-            isolated_leader: random.one_of(&[20, 60]),
-            holes: random.one_of(&[0, 50]),
-            different_voters: 50,
-            old_leader_returns: random.one_of(&[0, 50]),
-            heartbeats: random.one_of(&[0, 50]),
-            delayed: random.one_of(&[0, 0, 30]),
-            duplicated: random.one_of(&[0, 40]),
-            late: random.one_of(&[0, 20, 50]),
+            isolation_chance: random.one_of(&[20, 60]),
+            hole_chance: random.one_of(&[0, 50]),
+            different_voters_chance: 50,
+            old_leader_chance: random.one_of(&[0, 50]),
+            base_heartbeat_chance: random.one_of(&[0, 50]),
+            delay_chance: random.one_of(&[0, 0, 30]),
+            duplication_chance: random.one_of(&[0, 40]),
+            late_chance: random.one_of(&[0, 20, 50]),
             ..self
         }
     }

@@ -1,4 +1,7 @@
 //! The kinds of turn in a search run, the moves that make up a turn, and their encoding as a plan's step numbers.
+//!
+//! A search run is an untimed sequence of turns, each of which gives one leader a chance to act. A step number encodes
+//! the turn's position in the run, its kind and the move's position in the turn, from most to least significant.
 
 use std::ops::Range;
 
@@ -17,10 +20,10 @@ pub(super) enum Turn {
 impl Turn {
     const ALL: [Self; 3] = [Self::Scatter, Self::Decide, Self::Probe];
 
-    /// Returns the step numbers for a turn of this kind. `number` is the turn's position in the run.
-    pub(super) const fn steps(self, number: u64) -> Range<u64> {
-        let first = (number * Self::ALL.len() as u64 + self as u64) * MOVES_PER_TURN;
-        first..first + MOVES_PER_TURN
+    /// Returns the step numbers for a turn of this kind at position `turn_index` in the run.
+    pub(super) const fn steps(self, turn_index: u64) -> Range<u64> {
+        let first_step = (turn_index * Self::ALL.len() as u64 + self as u64) * MOVES_PER_TURN;
+        first_step..first_step + MOVES_PER_TURN
     }
 
     pub(super) const fn from_step(step: u64) -> Self {
@@ -33,8 +36,8 @@ impl Turn {
 pub(super) enum Move {
     /// Some disks may stop syncing for the rest of the turn.
     StallDisks,
-    /// A node's timers fire, and it exchanges messages with a group until one of them is elected. Alternatively, an old
-    /// leader continues.
+    /// A node's timers fire, and it exchanges messages with a group of nodes until one of them is elected.
+    /// Alternatively, an old leader continues.
     Elect,
     /// The leader receives commands.
     Submit,

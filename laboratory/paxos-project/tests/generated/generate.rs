@@ -1,5 +1,5 @@
-//! Generates the mutants of a node. They all go into one copy of its source code, each behind a numbered run-time
-//! switch, so that a single build covers them all.
+//! Generates the *mutants* of a node, which are versions with one small change each. They all go into one copy of its
+//! source code, each behind a numbered run-time switch, so that a single build covers them all.
 //!
 //! The mutation rules know nothing about any protocol. `program.rs` defines the functions that the mutated code calls.
 
@@ -13,7 +13,7 @@ use syn::{
 
 /// Returns the mutated source code and the mutants' names. A name's index is the number of its switch.
 pub fn mutate(source: &str) -> (String, Vec<String>) {
-    let mut mutator = Mutator { source, function: String::new(), names: Vec::new(), edits: Vec::new() };
+    let mut mutator = Mutator { source, function_name: String::new(), mutant_names: Vec::new(), edits: Vec::new() };
     mutator.visit_file(&syn::parse_file(source).expect("the node is Rust"));
 
     // The sort is stable, so an outer expression opens before an inner one and closes after it.
@@ -26,14 +26,14 @@ pub fn mutate(source: &str) -> (String, Vec<String>) {
         mutated += text;
         copied_up_to = range.end;
     }
-    (mutated + &source[copied_up_to..], mutator.names)
+    (mutated + &source[copied_up_to..], mutator.mutant_names)
 }
 
 struct Mutator<'a> {
     source: &'a str,
     /// The name of the function that is being visited.
-    function: String,
-    names: Vec<String>,
+    function_name: String,
+    mutant_names: Vec<String>,
     /// The byte ranges to replace in the source code, with their replacements.
     edits: Vec<(Range<usize>, String)>,
 }
@@ -41,14 +41,18 @@ struct Mutator<'a> {
 impl Mutator<'_> {
     /// Registers one mutant for each of the `changes` to `code`, and returns the first one's switch.
     fn add_mutants(&mut self, code: &impl Spanned, changes: &[&str]) -> usize {
-        let first_switch = self.names.len();
+        let first_switch = self.mutant_names.len();
         let words: Vec<&str> = self.source[code.span().byte_range()].split_whitespace().collect();
         let excerpt: String = words.join(" ").chars().take(60).collect();
 
         for change in changes {
-            let name = format!("{}: `{excerpt}` {change}", self.function);
-            let duplicates = self.names.iter().filter(|existing| existing.starts_with(&name)).count();
-            self.names.push(if duplicates == 0 { name } else { format!("{name} ({})", duplicates + 1) });
+            let name = format!("{}: `{excerpt}` {change}", self.function_name);
+            let duplicate_count = self.mutant_names.iter().filter(|existing| existing.starts_with(&name)).count();
+            self.mutant_names.push(if duplicate_count == 0 {
+                name
+            } else {
+                format!("{name} ({})", duplicate_count + 1)
+            });
         }
         first_switch
     }
@@ -74,15 +78,18 @@ impl Mutator<'_> {
     /// Adds the mutants in which a comparison is inverted in one of its three cases, is always true or is always false.
     /// `results` holds its original results for less, equal and greater.
     fn mutate_comparison(&mut self, binary: &ExprBinary, results: [bool; 3]) {
-        let flipped = [0, 1, 2].map(|case| std::array::from_fn(|other| results[other] != (other == case)));
-        let constants = [[false; 3], [true; 3]].into_iter().filter(|constant| !flipped.contains(constant));
-        let tables: Vec<[bool; 3]> = flipped.into_iter().chain(constants).collect();
+        // Each table holds a mutant's results for the same three cases.
+        let flipped_tables = [0, 1, 2].map(|case| std::array::from_fn(|index| results[index] != (index == case)));
+        let constant_tables = [[false; 3], [true; 3]].into_iter().filter(|table| !flipped_tables.contains(table));
+        let tables: Vec<[bool; 3]> = flipped_tables.into_iter().chain(constant_tables).collect();
 
         let describe = |table: &[bool; 3]| {
             COMPARISON_DESCRIPTIONS[table.iter().fold(0, |bits, result| 2 * bits + usize::from(*result))]
         };
         let first_switch = self.add_mutants(binary, &tables.iter().map(describe).collect::<Vec<_>>());
-        self.wrap(binary, [&format!("crate::compare({first_switch}, {results:?}, &{tables:?}, &("), "))"], |mutator| {
+
+        let before = format!("crate::compare({first_switch}, {results:?}, &{tables:?}, &(");
+        self.wrap(binary, [&before, "))"], |mutator| {
             mutator.visit_expr(&binary.left);
             mutator.edits.push((binary.op.span().byte_range(), "), &(".to_owned()));
             mutator.visit_expr(&binary.right);
@@ -92,7 +99,7 @@ impl Mutator<'_> {
 
 impl Visit<'_> for Mutator<'_> {
     fn visit_signature(&mut self, signature: &syn::Signature) {
-        self.function = signature.ident.to_string();
+        self.function_name = signature.ident.to_string();
     }
 
     /// Adds a mutant that skips the statement, if it is an expression followed by a semicolon and isn't a `return`.
@@ -141,12 +148,14 @@ impl Visit<'_> for Mutator<'_> {
     fn visit_expr_lit(&mut self, literal: &ExprLit) {
         let Lit::Int(number) = &literal.lit else { return };
         let value: u64 = number.base10_parse().expect("a number");
+
         let changes = ["is one more", "is one less"];
         let first_switch = self.add_mutants(literal, &changes[..if value == 0 { 1 } else { 2 }]);
 
-        let decrement_branch =
-            value.checked_sub(1).map(|smaller| format!("else if crate::is_on({}) {{ {smaller} }}", first_switch + 1));
-        let decrement_branch = decrement_branch.unwrap_or_default();
+        let decrement_branch = match value.checked_sub(1) {
+            Some(smaller) => format!("else if crate::is_on({}) {{ {smaller} }}", first_switch + 1),
+            None => String::new(),
+        };
         let text = format!("(if crate::is_on({first_switch}) {{ {value} + 1 }} {decrement_branch} else {{ {value} }})");
         self.edits.push((literal.span().byte_range(), text));
     }
@@ -163,13 +172,16 @@ impl Visit<'_> for Mutator<'_> {
 
         let first_switch = self.add_mutants(call, changes);
         self.visit_expr(&call.receiver);
-        let range = call.method.span().byte_range().start..call.paren_token.span.open().byte_range().end;
-        self.edits.push((range, format!("mutant_{method}({first_switch}, ")));
+
+        let name_and_paren = call.method.span().byte_range().start..call.paren_token.span.open().byte_range().end;
+        self.edits.push((name_and_paren, format!("mutant_{method}({first_switch}, ")));
+
         for argument in &call.args {
             self.visit_expr(argument);
         }
     }
 
+    /// Skips constants, which can't check a run-time switch.
     fn visit_item_const(&mut self, _: &syn::ItemConst) {}
 }
 

@@ -1,5 +1,5 @@
 //! Bugs that students are known to write but that no mutation of a single expression produces. Each is a textual patch
-//! to one of the nodes in `tests/nodes`.
+//! to one of the nodes in `tests/nodes`, guarded by a numbered run-time *switch* so that one build holds all the bugs.
 
 use paxos_project::Stage::{self, BadNetwork, Restart};
 
@@ -16,9 +16,10 @@ pub struct KnownBug {
 pub fn apply_patches(source: &str, bugs: &[KnownBug]) -> String {
     let mut source = source.to_owned();
     for (switch, bug) in bugs.iter().enumerate() {
-        for [old, new] in bug.edits {
-            assert_eq!(source.matches(old).count(), 1, "{}: {old}", bug.name);
-            source = source.replace(old, &new.replace("ON", &format!("crate::is_on({switch})")).replace('@', old));
+        for [original, template] in bug.edits {
+            assert_eq!(source.matches(original).count(), 1, "{}: {original}", bug.name);
+            let replacement = template.replace("ON", &format!("crate::is_on({switch})")).replace('@', original);
+            source = source.replace(original, &replacement);
         }
     }
     source

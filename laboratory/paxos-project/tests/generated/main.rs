@@ -1,4 +1,5 @@
-//! Evaluates the grader on bugs that it wasn't designed for, using generated mutants of the two nodes in `tests/nodes`.
+//! Evaluates the grader on bugs that it wasn't designed for, using generated *mutants* (versions with one small change)
+//! of the two nodes in `tests/nodes`.
 //!
 //! `cargo test -p paxos-project --test generated -- --ignored --nocapture` grades them all and prints the rates. Each
 //! mutant must either fail a stage or be listed in `harmless.txt` with a reason. The mutants are split into two halves
@@ -34,6 +35,7 @@ const BASE_NODES: [BaseNode; 2] = [
 
 struct Mutant {
     module: &'static str,
+    /// The number that activates this mutant in its module.
     switch: usize,
     name: String,
 }
@@ -41,28 +43,37 @@ struct Mutant {
 #[test]
 #[ignore = "long"]
 fn every_mutant_fails_or_is_listed_as_harmless() {
-    let mut surprises = Vec::new();
-    for half in [1, 2].into_iter().filter(|half| env::var("HALF").map_or(true, |selected| selected == half.to_string()))
-    {
-        let mut total = 0;
-        let mut failed = 0;
-        let mut found_by_search = 0;
+    let mut misclassified = Vec::new();
+    let is_selected = |half: &u32| env::var("HALF").map_or(true, |selected| selected == half.to_string());
+
+    for half in [1, 2].into_iter().filter(is_selected) {
+        let mut mutant_count = 0;
+        let mut failure_count = 0;
+        let mut search_failure_count = 0;
         for mutant in all_mutants().iter().filter(|mutant| mutant.half() == half) {
             let failure = first_failure(mutant.module, mutant.switch, 0, "12345");
             println!("{} => {}", mutant.name, failure.as_deref().unwrap_or("passes"));
 
-            total += 1;
-            failed += usize::from(failure.is_some());
-            found_by_search += usize::from(failure.as_ref().is_some_and(|failure| failure.contains(" search: ")));
-            if failure.is_some() == harmless_mutants().contains(mutant.name.as_str()) {
-                surprises.push(mutant.name.clone());
+            mutant_count += 1;
+            failure_count += usize::from(failure.is_some());
+            search_failure_count += usize::from(failure.as_ref().is_some_and(|failure| failure.contains(" search: ")));
+
+            let is_listed_as_harmless = harmless_mutants().contains(mutant.name.as_str());
+            if failure.is_some() == is_listed_as_harmless {
+                misclassified.push(mutant.name.clone());
             }
         }
 
-        println!("half {half}: {failed} of {total} mutants fail, {found_by_search} of them in the search");
+        println!(
+            "half {half}: {failure_count} of {mutant_count} mutants fail, {search_failure_count} of them in the search"
+        );
     }
 
-    assert!(surprises.is_empty(), "these pass and are not listed, or fail and are listed:\n{}", surprises.join("\n"));
+    assert!(
+        misclassified.is_empty(),
+        "these pass and are not listed, or fail and are listed:\n{}",
+        misclassified.join("\n")
+    );
 }
 
 /// Stages 1, 2 and 5 have the same runs for every seed, so the other seeds try only stages 3 and 4. Stage 4 counts only
@@ -74,8 +85,8 @@ fn known_bugs_fail_the_same_stage_with_ten_seeds() {
         let module = format!("known_{}", node.module);
         for (switch, bug) in node.known_bugs.iter().enumerate() {
             for seed in 0..10 {
-                let failure = first_failure(&module, switch, seed, if seed == 0 { "1234" } else { "34" });
-                let failure = failure.unwrap_or_default();
+                let stages = if seed == 0 { "1234" } else { "34" };
+                let failure = first_failure(&module, switch, seed, stages).unwrap_or_default();
                 println!("{}, seed {seed} => {failure}", bug.name);
                 assert!(failure.starts_with(&(bug.stage as u8).to_string()), "{}, seed {seed}: {failure}", bug.name);
             }
@@ -88,11 +99,12 @@ fn known_bugs_fail_the_same_stage_with_ten_seeds() {
 #[test]
 fn teaching_page_states_the_detection_rate_of_the_second_half() {
     let second_half: Vec<Mutant> = all_mutants().into_iter().filter(|mutant| mutant.half() == 2).collect();
-    let passing = second_half.iter().filter(|mutant| harmless_mutants().contains(mutant.name.as_str())).count();
+    let passing_count = second_half.iter().filter(|mutant| harmless_mutants().contains(mutant.name.as_str())).count();
 
     let page = include_str!("../../../../docs/src/teaching.md").replace('\n', " ");
     let total_text = format!("Of {} generated mutants", second_half.len());
-    let rate_text = format!("{} fail, {} are harmless, and one is in doubt", second_half.len() - passing, passing - 1);
+    let rate_text =
+        format!("{} fail, {} are harmless, and one is in doubt", second_half.len() - passing_count, passing_count - 1);
     assert!(page.contains(&total_text) && page.contains(&rate_text), "{total_text}: {rate_text}");
 }
 
@@ -117,8 +129,10 @@ impl Mutant {
 fn all_mutants() -> Vec<Mutant> {
     let mut mutants = Vec::new();
     for BaseNode { module, source, .. } in BASE_NODES {
-        let names = generate::mutate(source).1.into_iter().enumerate();
-        mutants.extend(names.map(|(switch, name)| Mutant { module, switch, name: format!("{module} {name}") }));
+        let (_, names) = generate::mutate(source);
+        for (switch, name) in names.into_iter().enumerate() {
+            mutants.push(Mutant { module, switch, name: format!("{module} {name}") });
+        }
     }
     mutants
 }
@@ -132,12 +146,16 @@ fn harmless_mutants() -> BTreeSet<&'static str> {
 /// by its failure. Each mutant runs in its own process, because it may loop forever.
 fn first_failure(module: &str, switch: usize, seed: u64, stages: &str) -> Option<String> {
     static PROGRAM: LazyLock<PathBuf> = LazyLock::new(build_program);
-    let mut program = Command::new(&*PROGRAM);
-    let output = program.args([module, &switch.to_string(), &seed.to_string(), stages]).stderr(Stdio::null()).output();
-    let output = output.expect("the program starts");
 
+    let output = Command::new(&*PROGRAM)
+        .args([module, &switch.to_string(), &seed.to_string(), stages])
+        .stderr(Stdio::null())
+        .output()
+        .expect("the program starts");
     assert!(output.status.success(), "{module} {switch}: {}", output.status);
-    Some(String::from_utf8_lossy(&output.stdout).trim().to_owned()).filter(|failure| !failure.is_empty())
+
+    let failure = String::from_utf8_lossy(&output.stdout).trim().to_owned();
+    if failure.is_empty() { None } else { Some(failure) }
 }
 
 /// Generates and compiles a package that contains all the mutants, and returns the path of its program.
@@ -145,6 +163,7 @@ fn build_program() -> PathBuf {
     let crate_dir = Path::new(env!("CARGO_MANIFEST_DIR"));
     let package = Path::new(env!("CARGO_TARGET_TMPDIR")).join("project-mutants");
     fs::create_dir_all(package.join("src")).expect("a folder");
+
     let write = |file: &str, text: &str| {
         // Leave an unchanged file alone, or Cargo would rebuild everything that depends on it.
         if fs::read_to_string(package.join(file)).ok().as_deref() != Some(text) {
@@ -156,7 +175,8 @@ fn build_program() -> PathBuf {
     write("Cargo.lock", include_str!("../../../../Cargo.lock"));
     write("src/main.rs", include_str!("program.rs"));
     for BaseNode { module, source, known_bugs } in BASE_NODES {
-        write(&format!("src/{module}.rs"), &(generate::mutate(source).0 + "use crate::{Pick, Wait};\n"));
+        let (mutated_source, _) = generate::mutate(source);
+        write(&format!("src/{module}.rs"), &(mutated_source + "use crate::{Pick, Wait};\n"));
         write(&format!("src/known_{module}.rs"), &known::apply_patches(source, known_bugs));
     }
 

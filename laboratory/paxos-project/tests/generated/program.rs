@@ -1,4 +1,5 @@
-//! The program that grades one mutant. `main.rs` generates the modules below and builds them together with this file.
+//! The program that grades one *mutant*, a node with one small change. `main.rs` generates the modules below, in which
+//! each change is guarded by a numbered *switch*, and builds them together with this file.
 //!
 //! Its arguments are the module, the mutant's switch, a seed and the stages to run. It prints the first stage that
 //! fails.
@@ -57,6 +58,7 @@ fn force(first: usize, condition: bool) -> bool {
 /// the `original` table with one of the `mutated` ones.
 fn compare<T: PartialOrd>(first: usize, original: [bool; 3], mutated: &[[bool; 3]], one: &T, other: &T) -> bool {
     let table = mutated.get(SWITCH.load(Relaxed).wrapping_sub(first)).unwrap_or(&original);
+    // An `Ordering` is -1, 0 or 1, so adding 1 gives the index into the table.
     table[(one.partial_cmp(other).unwrap_or(Ordering::Less) as isize + 1) as usize]
 }
 

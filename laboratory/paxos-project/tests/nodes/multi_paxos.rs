@@ -1,7 +1,7 @@
 //! Multi-Paxos in one file, as a student might write it for lab 13.
 //!
-//! `tests/generated` patches this code and names its mutants by their source text, so a change to the code may require
-//! updating them.
+//! `tests/generated` derives buggy versions from this code and identifies them by its source text, so a change to the
+//! code may require updating them.
 
 use std::collections::BTreeMap;
 
@@ -23,8 +23,16 @@ pub struct Replica {
 /// A candidate or leader always uses the ballot in `promised`.
 enum Role {
     Follower,
-    Candidate { supporters: NodeSet, highest: BTreeMap<usize, Vote> },
-    Leader { proposals: BTreeMap<usize, Proposal>, next: usize },
+    /// `highest` holds the highest vote that the `supporters` have reported for each slot.
+    Candidate {
+        supporters: NodeSet,
+        highest: BTreeMap<usize, Vote>,
+    },
+    /// `proposals` holds the slots that aren't learned yet, and `next` is the first free slot.
+    Leader {
+        proposals: BTreeMap<usize, Proposal>,
+        next: usize,
+    },
 }
 
 struct Proposal {
@@ -46,14 +54,40 @@ pub struct Vote {
 
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Message {
-    Prepare { ballot: Ballot, first: usize },
-    Promise { ballot: Ballot, votes: BTreeMap<usize, Vote> },
-    Accept { slot: usize, vote: Vote },
-    Accepted { ballot: Ballot, slot: usize },
-    Heartbeat { ballot: Ballot, learned: usize },
-    Outdated { ballot: Ballot },
-    Fetch { first: usize },
-    Values { first: usize, values: Vec<Value> },
+    /// Requests a promise, with the votes from slot `first` on.
+    Prepare {
+        ballot: Ballot,
+        first: usize,
+    },
+    Promise {
+        ballot: Ballot,
+        votes: BTreeMap<usize, Vote>,
+    },
+    Accept {
+        slot: usize,
+        vote: Vote,
+    },
+    Accepted {
+        ballot: Ballot,
+        slot: usize,
+    },
+    /// `learned` is the length of the leader's log.
+    Heartbeat {
+        ballot: Ballot,
+        learned: usize,
+    },
+    /// Rejects a message and reports the higher ballot that was promised.
+    Outdated {
+        ballot: Ballot,
+    },
+    /// Requests the learned values from slot `first` on.
+    Fetch {
+        first: usize,
+    },
+    Values {
+        first: usize,
+        values: Vec<Value>,
+    },
 }
 
 #[derive(Debug, Serialize, Deserialize)]

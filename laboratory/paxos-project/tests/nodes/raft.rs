@@ -1,7 +1,7 @@
 //! Raft in one file, as a student might write it for lab 13. An entry's position is the number of entries before it.
 //!
-//! `tests/generated` patches this code and names its mutants by their source text, so a change to the code may require
-//! updating them.
+//! `tests/generated` derives buggy versions from this code and identifies them by its source text, so a change to the
+//! code may require updating them.
 
 use std::collections::BTreeMap;
 
@@ -50,11 +50,30 @@ pub struct End {
 
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Message {
-    RequestVote { term: u64, end: End },
-    Granted { term: u64 },
-    Append { term: u64, after: End, entries: Vec<Entry>, committed: usize },
-    Stored { term: u64, length: usize },
-    Rejected { term: u64, committed: usize },
+    RequestVote {
+        term: u64,
+        end: End,
+    },
+    Granted {
+        term: u64,
+    },
+    /// AppendEntries. `after` identifies the prefix of the log that the entries follow.
+    Append {
+        term: u64,
+        after: End,
+        entries: Vec<Entry>,
+        committed: usize,
+    },
+    /// The sender's first `length` entries are durable and match the leader's.
+    Stored {
+        term: u64,
+        length: usize,
+    },
+    /// A request was stale or didn't match the log. The leader can resume at `committed`.
+    Rejected {
+        term: u64,
+        committed: usize,
+    },
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -237,6 +256,7 @@ impl Replica {
         follower.next = committed.max(follower.stored);
     }
 
+    /// Records a node's progress. Only an entry of the current term is committed by counting its copies.
     fn on_stored(&mut self, from: NodeId, length: usize, out: &mut Out<Self>) {
         let Role::Leader { progress } = &mut self.role else { return };
         let Some(follower) = progress.get_mut(&from) else { return };

@@ -1,4 +1,5 @@
-//! Checks that the grader detects typical bugs, each implemented as a small change to the book's log.
+//! Checks that the grader detects typical bugs, each implemented as a small change to `paxos-small`, the book's
+//! replicated log. A *design* is a node implementation, and a *verdict* is the grader's report on a failed stage.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -43,6 +44,7 @@ fn assert_detected<C: Change>(name: &str, stage: Stage) {
     let first_failures: Vec<_> = (0..5 * seeds().end).map(first_failure).collect();
     let run_counts: Vec<u64> = first_failures.iter().flatten().map(|index| index + 1).collect();
     let mean = run_counts.iter().sum::<u64>() / run_counts.len().max(1) as u64;
+
     println!(
         "{name}: {} of {} seeds, after {mean} runs on average, at most {:?}",
         run_counts.len(),
@@ -55,6 +57,7 @@ fn assert_detected<C: Change>(name: &str, stage: Stage) {
     assert_passes::<Modified<C>>(&Stage::ALL[..stage as usize - 1]);
 }
 
+// Each vote also counts for a second node.
 buggy_design!(delivers_with_half_of_the_votes, Agree, (), |_, log, event, _| {
     let mut effects = log.step(event.clone());
     if let Event::Receive { message: message @ Message::Accepted { .. }, .. } = event {
@@ -98,32 +101,30 @@ buggy_design!(has_a_fixed_leader, FailOver, (), |_, log, event, _| match event {
 
 buggy_design!(leaves_a_hole, FailOver, (), |_, log, event, _| {
     let mut effects = log.step(event);
+
     effects.sends.retain(|sent| !matches!(sent.message, Message::Accept { value: Entry::Noop, .. }));
     effects
 });
 
 // This leader retransmits a proposal only from its second heartbeat on. Otherwise, votes would already be duplicated in
 // stage 1.
-buggy_design!(
-    counts_a_vote_twice,
-    BadNetwork,
-    BTreeSet<(NodeId, Message<Command>)>,
-    |seen, log, event, _| match event {
+buggy_design!(counts_a_vote_twice, BadNetwork, BTreeSet<(NodeId, Message<Command>)>, |seen_messages, log, event, _| {
+    match event {
         Event::Receive { from, message: message @ Message::Accepted { .. } } => {
             let mut senders = [from].into_iter().chain(log.nodes);
-            let from = senders.find(|from| seen.insert((*from, message.clone()))).unwrap_or(from);
-            log.step(Event::Receive { from, message })
+            let sender = senders.find(|sender| seen_messages.insert((*sender, message.clone()))).unwrap_or(from);
+            log.step(Event::Receive { from: sender, message })
         }
         Event::Timeout(_) => {
             let mut effects = log.step(event);
             effects.sends.retain(|sent| {
-                !matches!(sent.message, Message::Accept { .. }) || !seen.insert((log.id, sent.message.clone()))
+                !matches!(sent.message, Message::Accept { .. }) || !seen_messages.insert((log.id, sent.message.clone()))
             });
             effects
         }
         event => log.step(event),
     }
-);
+});
 
 buggy_design!(counts_votes_across_ballots, BadNetwork, (), |_, log, event, _| match (event, log.replica.leads()) {
     (Event::Receive { from, message: Message::Accepted { slot, .. } }, Some(ballot)) => {
@@ -139,12 +140,14 @@ buggy_design!(counts_promises_across_ballots, BadNetwork, Option<Ballot>, |own_b
         }
         (event, _) => event,
     });
+
     if let Some(Message::Prepare { ballot, .. }) = effects.sends_after_sync.first().map(|sent| &sent.message) {
         *own_ballot = Some(*ballot);
     }
     effects
 });
 
+// Reversing the rounds makes the lowest vote look like the highest.
 buggy_design!(keeps_the_lowest_vote, BadNetwork, (), |_, log, event, _| match event {
     Event::Receive { from, message: Message::Promise { ballot, mut votes } } => {
         for Vote { ballot, .. } in votes.values_mut() {
@@ -155,7 +158,7 @@ buggy_design!(keeps_the_lowest_vote, BadNetwork, (), |_, log, event, _| match ev
     event => log.step(event),
 });
 
-// No episode finds the next three bugs with every seed, so they test the search.
+// The timed runs don't find the next three bugs with every seed, so these test the untimed search.
 buggy_design!(promises_omit_no_ops, BadNetwork, (), |_, log, event, _| {
     step_with_altered_promise(log, event, |votes| votes.retain(|_, vote| vote.value != Entry::Noop))
 });
@@ -180,20 +183,25 @@ fn step_with_altered_promise(log: &mut Log, mut event: Input, change: fn(&mut Vo
 /// one.
 #[test]
 fn verdict_shows_every_message_of_the_deciding_quorums() {
-    for story in [
+    for verdict in [
         include_str!("../verdicts/keeps_the_lowest_vote.txt"),
         include_str!("../verdicts/promises_omit_no_ops.txt"),
         include_str!("../verdicts/compares_only_rounds.txt"),
     ] {
-        let majority = if story.contains("with 5 nodes") { 3 } else { 2 };
-        let deliveries = story.lines().skip(4).filter(|row| row.contains(" delivers "));
+        let majority = if verdict.contains("with 5 nodes") { 3 } else { 2 };
+        let deliveries = verdict.lines().skip(4).filter(|row| row.contains(" delivers "));
         let leaders: Vec<&str> = deliveries.filter_map(|row| row.split_whitespace().rev().nth(2)).collect();
-        assert_eq!(leaders.len(), 2, "{story}");
+        assert_eq!(leaders.len(), 2, "{verdict}");
 
-        for (leader, kind) in leaders.into_iter().flat_map(|leader| [(leader, ": Promise"), (leader, ": Accepted")]) {
-            let rows = story.lines().filter(|row| row.contains(kind));
-            let senders = rows.filter_map(|row| row.split_once(&format!(" → {leader}"))?.0.rsplit(' ').next());
-            assert!(senders.collect::<BTreeSet<_>>().len() >= majority, "{leader}{kind}: {story}");
+        for leader in leaders {
+            for kind in [": Promise", ": Accepted"] {
+                let rows = verdict.lines().filter(|row| row.contains(kind));
+                let senders = rows.filter_map(|row| {
+                    let (before_arrow, _) = row.split_once(&format!(" → {leader}"))?;
+                    before_arrow.rsplit(' ').next()
+                });
+                assert!(senders.collect::<BTreeSet<_>>().len() >= majority, "{leader}{kind}: {verdict}");
+            }
         }
     }
 }
@@ -212,7 +220,9 @@ fn seeds_add_runs_only_to_stages_with_a_search() {
         let grade = |seed| Judge::new(Design::of::<Modified<Buggy>>(), seed).stage(stage, false, Duration::MAX);
         (0..10).map(|seed| grade(seed).expect_err("the stage fails").saved).collect()
     };
-    assert_eq!([Stage::FailOver, Stage::BadNetwork].map(|stage| failing_runs(stage).len()), [1, 10]);
+
+    assert_eq!(failing_runs(Stage::FailOver).len(), 1);
+    assert_eq!(failing_runs(Stage::BadNetwork).len(), 10);
 }
 
 buggy_design!(never_repeats, BadNetwork, (), |_, log, event, _| {
@@ -223,12 +233,13 @@ buggy_design!(never_repeats, BadNetwork, (), |_, log, event, _| {
 });
 
 // After three campaigns without a leader, a candidate no longer waits long enough for its promises.
-buggy_design!(duels_without_end, BadNetwork, u32, |campaigns, log, event, out| {
-    *campaigns += u32::from(event == Event::Timeout(Timer::Log(multi::Timer::Election)));
+buggy_design!(duels_without_end, BadNetwork, u32, |campaign_count, log, event, out| {
+    *campaign_count += u32::from(event == Event::Timeout(Timer::Log(multi::Timer::Election)));
     let mut effects = log.step(event);
+
     if effects.sends.iter().any(|sent| matches!(sent.message, Message::Alive { .. } | Message::Heartbeat { .. })) {
-        *campaigns = 0;
-    } else if *campaigns >= 3 {
+        *campaign_count = 0;
+    } else if *campaign_count >= 3 {
         override_election_timeout(5, &mut effects, out);
     }
     effects
@@ -236,9 +247,8 @@ buggy_design!(duels_without_end, BadNetwork, u32, |campaigns, log, event, out| {
 
 buggy_design!(answers_before_the_sync, Restart, (), |_, log, event, _| {
     let mut effects = log.step(event);
-    effects
-        .sends
-        .extend(effects.sends_after_sync.extract_if(.., |sent| matches!(sent.message, Message::Accepted { .. })));
+    let votes = effects.sends_after_sync.extract_if(.., |sent| matches!(sent.message, Message::Accepted { .. }));
+    effects.sends.extend(votes);
     effects
 });
 
@@ -246,17 +256,16 @@ buggy_design!(counts_its_own_vote_before_the_sync, Restart, (), |_, log, event, 
     let mut effects = log.step(event);
     let this_node = NodeSet::only(log.id);
     let is_vote = |message: &_| matches!(message, Message::Accepted { .. });
-    effects
-        .sends
-        .extend(effects.sends_after_sync.extract_if(.., |sent| sent.to == this_node && is_vote(&sent.message)));
+
+    let own_votes = effects.sends_after_sync.extract_if(.., |sent| sent.to == this_node && is_vote(&sent.message));
+    effects.sends.extend(own_votes);
     effects
 });
 
 buggy_design!(reuses_a_ballot, Restart, (), |_, log, event, _| {
     let mut effects = log.step(event);
-    effects
-        .sends
-        .extend(effects.sends_after_sync.extract_if(.., |sent| matches!(sent.message, Message::Prepare { .. })));
+    let prepares = effects.sends_after_sync.extract_if(.., |sent| matches!(sent.message, Message::Prepare { .. }));
+    effects.sends.extend(prepares);
     effects
 });
 
@@ -269,25 +278,26 @@ buggy_design!(forgets_its_promise, Restart, (), |_, log, event, _| {
 // One record marks a slot as chosen and the next one adds its value, so a crash between them leaves a no-op.
 buggy_design!(needs_two_records_together, Restart, (), |_, log, event, _| {
     let mut effects = log.step(event);
-    let placeholder_for = |record: &Record<Command>| match record {
-        Record::Learned(slot, _) => Some(Record::Learned(*slot, Entry::Noop)),
-        _ => None,
-    };
-    effects.records =
-        effects.records.drain(..).flat_map(|record| placeholder_for(&record).into_iter().chain([record])).collect();
+    for record in std::mem::take(&mut effects.records) {
+        if let Record::Learned(slot, _) = &record {
+            effects.records.push(Record::Learned(*slot, Entry::Noop));
+        }
+        effects.records.push(record);
+    }
     effects
 });
 
-buggy_design!(prepares_for_each_command, Economy, BTreeSet<Command>, |waiting, log, event, _| {
+buggy_design!(prepares_for_each_command, Economy, BTreeSet<Command>, |waiting_commands, log, event, _| {
     let mut effects = Effects::new();
     match event {
         Event::Request(command) if log.replica.leads().is_some() => {
-            waiting.insert(command);
+            waiting_commands.insert(command);
             log.step_into(Event::Timeout(Timer::Log(multi::Timer::Election)), &mut effects);
         }
         event => log.step_into(event, &mut effects),
     }
-    while let Some(command) = log.replica.leads().and_then(|_| waiting.pop_first()) {
+
+    while let Some(command) = log.replica.leads().and_then(|_| waiting_commands.pop_first()) {
         log.step_into(Event::Request(command), &mut effects);
     }
     effects
@@ -306,10 +316,12 @@ buggy_design!(sends_the_whole_log, Economy, Votes<Command>, |all_votes, log, eve
 #[test]
 fn message_count_and_byte_growth_are_limited() {
     let expectation = |failed: Failed| failed.story.lines().next().unwrap().to_owned();
-    assert!(expectation(checked_verdict::<Modified<Chatty<30, 0>>>(Stage::Economy)).contains("at most 60 messages"));
-    assert!(
-        expectation(checked_verdict::<Modified<Chatty<1, 20>>>(Stage::Economy)).contains("cost of the first commands")
-    );
+
+    let many_messages = checked_verdict::<Modified<Chatty<30, 0>>>(Stage::Economy);
+    assert!(expectation(many_messages).contains("at most 60 messages"));
+
+    let growing_messages = checked_verdict::<Modified<Chatty<1, 20>>>(Stage::Economy);
+    assert!(expectation(growing_messages).contains("cost of the first commands"));
 }
 
 #[test]
@@ -345,18 +357,21 @@ impl Change for Forwarding {
 }
 
 /// For each command, the leader also sends each follower `COPIES` messages that contain every `STRIDE`th vote in its
-/// log.
+/// log, or no votes if `STRIDE` is 0.
 #[derive(Default)]
-struct Chatty<const COPIES: u64, const STRIDE: u64>(Votes<Command>);
+struct Chatty<const COPIES: u64, const STRIDE: u64> {
+    votes: Votes<Command>,
+}
 
 impl<const COPIES: u64, const STRIDE: u64> Change for Chatty<COPIES, STRIDE> {
     fn step(&mut self, log: &mut Log, event: Input, _: &mut Out<Modified<Self>>) -> Effects<Command> {
         let mut effects = log.step(event);
         if let Some(Message::Accept { ballot, slot, value }) = effects.sends.first().map(|sent| sent.message.clone()) {
             if slot.0.checked_rem(STRIDE) == Some(0) {
-                self.0.insert(slot, Vote { ballot, value });
+                self.votes.insert(slot, Vote { ballot, value });
             }
-            let message = Message::Promise { ballot, votes: self.0.clone() };
+
+            let message = Message::Promise { ballot, votes: self.votes.clone() };
             for _ in 0..COPIES {
                 effects.send(log.nodes.without(log.id), message.clone());
             }

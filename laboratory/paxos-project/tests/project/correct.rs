@@ -1,5 +1,6 @@
-//! Checks that the grader passes correct designs that behave differently from the solution. This file also defines
-//! `Modified`, from which the other tests build their variants of the book's log.
+//! Checks that the grader passes correct node implementations that behave differently from the lab's solution. This
+//! file also defines [`Modified`], from which the other tests build their variants of `paxos-small`, the book's
+//! replicated log.
 
 use std::collections::BTreeMap;
 
@@ -67,6 +68,7 @@ pub struct Log {
 
 /// A modification that intercepts each step of the log.
 pub trait Change: Default + Send + 'static {
+    /// Handles an event in place of the log, and returns the effects for the node to perform.
     fn step(&mut self, log: &mut Log, event: Input, out: &mut Out<Modified<Self>>) -> Effects<Command>;
 
     fn leads(log: &Log) -> bool {
@@ -152,11 +154,11 @@ impl Change for BroadcastVotes {
             Event::Receive { from, message: Message::Accepted { ballot, slot } } => {
                 let voters = self.voters.entry((ballot, slot)).or_default();
                 voters.insert(from);
-                if let Some(value) = self.values.get(&(ballot, slot)).filter(|_| voters.len() > log.nodes.len() / 2) {
-                    log.step_into(
-                        Event::Receive { from, message: Message::Learn { slot, value: value.clone() } },
-                        &mut effects,
-                    );
+
+                let has_majority = voters.len() > log.nodes.len() / 2;
+                if has_majority && let Some(value) = self.values.get(&(ballot, slot)) {
+                    let message = Message::Learn { slot, value: value.clone() };
+                    log.step_into(Event::Receive { from, message }, &mut effects);
                 }
             }
             _ => {}
@@ -167,7 +169,9 @@ impl Change for BroadcastVotes {
 
 /// Retransmits each proposal on its own timer instead of with the heartbeats.
 #[derive(Default)]
-struct SlotTimers(BTreeMap<Slot, Message<Command>>);
+struct SlotTimers {
+    proposals: BTreeMap<Slot, Message<Command>>,
+}
 
 impl Change for SlotTimers {
     fn step(&mut self, log: &mut Log, event: Input, out: &mut Out<Modified<Self>>) -> Effects<Command> {
@@ -177,7 +181,7 @@ impl Change for SlotTimers {
                 effects.sends.retain(|sent| !matches!(sent.message, Message::Accept { .. }));
             }
             Event::Timeout(Timer::Extra(slot)) if log.replica.leads().is_some() => {
-                if let Some(accept) = self.0.get(&slot) {
+                if let Some(accept) = self.proposals.get(&slot) {
                     effects.send(log.nodes, accept.clone());
                 }
             }
@@ -186,10 +190,11 @@ impl Change for SlotTimers {
 
         for sent in &effects.sends {
             if let Message::Accept { slot, .. } = sent.message {
-                self.0.insert(slot, sent.message.clone());
+                self.proposals.insert(slot, sent.message.clone());
                 out.set_timer(Timer::Extra(slot), 15..=25);
             }
         }
+
         for record in &effects.records {
             if let Record::Learned(slot, _) = record {
                 out.cancel_timer(Timer::Extra(*slot));
@@ -201,20 +206,22 @@ impl Change for SlotTimers {
 
 /// Batches commands for 20 ms, and gives all nodes the same election timeout of one second.
 #[derive(Default)]
-struct Batching(Vec<Command>);
+struct Batching {
+    commands: Vec<Command>,
+}
 
 impl Change for Batching {
     fn step(&mut self, log: &mut Log, event: Input, out: &mut Out<Modified<Self>>) -> Effects<Command> {
         let mut effects = Effects::new();
         match event {
             Event::Request(command) => {
-                self.0.push(command);
-                if self.0.len() == 1 {
+                self.commands.push(command);
+                if self.commands.len() == 1 {
                     out.set_timer(Timer::Extra(Slot(0)), 20..=20);
                 }
             }
             Event::Timeout(Timer::Extra(_)) => {
-                for command in self.0.drain(..) {
+                for command in self.commands.drain(..) {
                     log.step_into(Event::Request(command), &mut effects);
                 }
             }
@@ -237,9 +244,8 @@ impl<const TICK: u64> Change for Ticking<TICK> {
         }
 
         let mut effects = log.step(event);
-        let heartbeat = multi::Timer::Heartbeat;
-        if effects.timers.extract_if(.., |timer| *timer == TimerOp::Set(heartbeat)).count() > 0 {
-            out.set_timer(heartbeat.into(), TICK..=TICK);
+        if remove_timer(&mut effects, multi::Timer::Heartbeat) {
+            out.set_timer(multi::Timer::Heartbeat.into(), TICK..=TICK);
         }
         effects
     }
@@ -251,14 +257,20 @@ pub fn override_election_timeout<C: Change>(
     effects: &mut Effects<Command>,
     out: &mut Out<Modified<C>>,
 ) {
-    let election = TimerOp::Set(multi::Timer::Election);
-    if effects.timers.extract_if(.., |timer| *timer == election).count() > 0 {
+    if remove_timer(effects, multi::Timer::Election) {
         out.set_timer(multi::Timer::Election.into(), timeout_ms..=timeout_ms);
     }
 }
 
+/// Removes the effects that set `timer`, and returns true if there were any.
+fn remove_timer(effects: &mut Effects<Command>, timer: multi::Timer) -> bool {
+    effects.timers.extract_if(.., |operation| *operation == TimerOp::Set(timer)).count() > 0
+}
+
 /// The workspace's Raft. It uses pre-votes and a no-op in each term, and a leader without a majority steps down.
-struct Raft(paxos_raft::Replica<Command>);
+struct Raft {
+    replica: paxos_raft::Replica<Command>,
+}
 
 impl Node for Raft {
     type Message = paxos_raft::Message<Command>;
@@ -266,20 +278,21 @@ impl Node for Raft {
     type Timer = multi::Timer;
 
     fn new(id: NodeId, nodes: NodeSet) -> Self {
-        Self(paxos_raft::Replica::new(id, Quorums::majority(nodes).unwrap(), paxos_raft::Options::default()))
+        let quorums = Quorums::majority(nodes).unwrap();
+        Self { replica: paxos_raft::Replica::new(id, quorums, paxos_raft::Options::default()) }
     }
 
     fn replay(&mut self, record: Self::Record) {
-        self.0.replay(record);
+        self.replica.replay(record);
     }
 
     fn step(&mut self, event: Event<Self::Message, Self::Timer, Command>, out: &mut Out<Self>) {
         let mut effects = paxos_raft::Effects::new();
-        self.0.step(for_log(event), &mut effects);
+        self.replica.step(for_log(event), &mut effects);
         carry_out(effects, out);
     }
 
     fn leads(&self) -> bool {
-        self.0.leads().is_some()
+        self.replica.leads().is_some()
     }
 }

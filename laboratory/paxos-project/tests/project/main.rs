@@ -1,4 +1,5 @@
-//! Tests that the project's grader passes every correct design and detects each typical bug in the appropriate stage.
+//! Tests that the grader of lab 13 passes every correct node and detects each typical bug in the appropriate stage.
+//! This file holds the shared checks of a *verdict*, the grader's report on a failed stage.
 //!
 //! `SEEDS=20 cargo test -p paxos-project -- --nocapture` tries more teacher seeds and prints how soon each bug is
 //! found.
@@ -56,9 +57,11 @@ fn seeds() -> Range<u64> {
 }
 
 fn assert_passes<N: Node>(stages: &[Stage]) {
-    for (seed, stage) in seeds().flat_map(|seed| stages.iter().map(move |stage| (seed, *stage))) {
-        if let Err(failed) = Judge::new(Design::of::<N>(), seed).stage(stage, true, Duration::MAX) {
-            panic!("seed {seed}, {stage}: {}\n{}", failed.mistake, failed.story);
+    for seed in seeds() {
+        for &stage in stages {
+            if let Err(failed) = Judge::new(Design::of::<N>(), seed).stage(stage, true, Duration::MAX) {
+                panic!("seed {seed}, {stage}: {}\n{}", failed.mistake, failed.story);
+            }
         }
     }
 }
@@ -70,21 +73,17 @@ fn checked_verdict<N: Node>(stage: Stage) -> Failed {
     let failed = judge.stage(stage, true, Duration::MAX).expect_err("the stage fails");
 
     // A disagreement involves two deliveries, and a delivery without a majority involves one.
-    let deliveries =
+    let delivery_count =
         2 * usize::from(failed.mistake.contains("instead of")) + usize::from(failed.mistake.contains("when only"));
-    assert!(
-        failed.story.lines().count() <= 24 + 10 * deliveries && failed.drawing.starts_with("<svg"),
-        "{}",
-        failed.story
-    );
+    let max_lines = 24 + 10 * delivery_count;
+    assert!(failed.story.lines().count() <= max_lines, "{}", failed.story);
+    assert!(failed.drawing.starts_with("<svg"), "{}", failed.story);
 
     let conflict_labels: Vec<&str> =
         failed.drawing.lines().filter(|line| line.starts_with("<text class=\"conflict\"")).collect();
-    assert!(
-        conflict_labels.len() == deliveries && conflict_labels.iter().all(|text| text.contains(" delivers ")),
-        "{conflict_labels:?}"
-    );
-    assert_eq!(failed.drawing.matches("<circle").count(), deliveries);
+    assert_eq!(conflict_labels.len(), delivery_count, "{conflict_labels:?}");
+    assert!(conflict_labels.iter().all(|text| text.contains(" delivers ")), "{conflict_labels:?}");
+    assert_eq!(failed.drawing.matches("<circle").count(), delivery_count);
 
     assert_text_is_right_of_the_arrows(&failed.drawing);
     assert_every_event_is_shown_or_counted(&failed);
@@ -98,7 +97,10 @@ fn assert_text_is_right_of_the_arrows(drawing: &str) {
     let rightmost_x = segments_after(" d=\"M").map(leading_number).max().expect("the lines of the nodes");
     let texts: Vec<&str> = segments_after("<text class=\"").filter(|text| !text.starts_with("mark")).collect();
 
-    assert!(texts.iter().all(|text| rightmost_x < leading_number(text.split_once("x=\"").unwrap().1)), "{drawing}");
+    for text in &texts {
+        let (_, x_attribute) = text.split_once("x=\"").unwrap();
+        assert!(leading_number(x_attribute) > rightmost_x, "{drawing}");
+    }
     assert!(texts.iter().any(|text| text.starts_with("bad") && text.contains("✗ ")), "{drawing}");
 }
 
@@ -106,18 +108,19 @@ fn assert_text_is_right_of_the_arrows(drawing: &str) {
 /// counts the omitted events before it.
 fn assert_every_event_is_shown_or_counted(failed: &Failed) {
     let rows = || failed.story.lines().skip_while(|line| !line.ends_with("when they arrive:")).skip(1);
-    let omitted =
+    let omitted_count =
         rows().filter_map(|row| row.strip_prefix('…')?.split(' ').next()?.parse::<usize>().ok()).sum::<usize>();
     let events: Vec<&str> = failed.saved.rsplit("\n\n").next().unwrap().lines().collect();
 
-    let is_complete = !events.contains(&"     …");
+    // The saved run doesn't list all the events of a very long run.
+    if events.contains(&"     …") {
+        return;
+    }
+
+    // The last row may be only a gap marker, and a row has at most five nodes.
     let shown_range = rows().count() - 1..=5 * rows().count();
-    assert!(
-        !is_complete || shown_range.contains(&(events.len() - omitted)),
-        "{} events: {}",
-        events.len(),
-        failed.story
-    );
+    let shown_count = events.len() - omitted_count;
+    assert!(shown_range.contains(&shown_count), "{} events: {}", events.len(), failed.story);
 }
 
 /// Compares a verdict with its golden file. Set `UPDATE_GOLDEN=1` to rewrite the file.

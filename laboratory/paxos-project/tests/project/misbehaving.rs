@@ -1,4 +1,5 @@
-//! Checks that a node that panics, hangs or floods gets a helpful verdict instead of bringing down the grader.
+//! Checks that a node that panics, hangs or floods the cluster gets a helpful verdict (the grader's report on a failed
+//! stage) instead of bringing down the grader.
 
 use std::{
     fmt,
@@ -19,34 +20,24 @@ use crate::{
 
 #[test]
 fn every_kind_of_misbehaviour_gets_a_verdict() {
-    let assert_contains = |failure: String, expected: &str| assert!(failure.contains(expected), "{failure}");
+    assert_fails_with::<PANICS>(Stage::Agree, "n1 panicked: `no plan`");
+    assert_fails_with::<SETS_ZERO_TIMER>(Stage::Agree, "cannot set timer 0 to 0..=0: expected a non-empty range");
+    assert_fails_with::<SENDS_IN_A_LOOP>(Stage::Agree, "a single step produced more than a million effects");
 
-    assert_contains(checked_verdict::<Misbehaving<PANICS>>(Stage::Agree).mistake, "n1 panicked: `no plan`");
-    assert_contains(
-        checked_verdict::<Misbehaving<SETS_ZERO_TIMER>>(Stage::Agree).mistake,
-        "cannot set timer 0 to 0..=0: expected a non-empty range",
-    );
-    assert_contains(
-        checked_verdict::<Misbehaving<SENDS_IN_A_LOOP>>(Stage::Agree).mistake,
-        "a single step produced more than a million effects",
-    );
-    assert_contains(
-        checked_verdict::<Misbehaving<MULTIPLIES_MESSAGES>>(Stage::Agree).mistake,
-        "more than 10000 messages and timers are pending",
-    );
-    assert_contains(
-        checked_verdict::<Misbehaving<MULTIPLIES_TIMERS>>(Stage::Agree).mistake,
-        "more than 10000 messages and timers are pending",
-    );
-    assert_contains(
-        checked_verdict::<Misbehaving<FLOODS_ONE_NODE>>(Stage::Agree).mistake,
-        "more than 100000 messages, records and timers in one second",
-    );
-    assert_contains(checked_verdict::<Misbehaving<INVENTS_COMMAND>>(Stage::Agree).mistake, "which no client has sent");
-    assert_contains(
-        checked_verdict::<Misbehaving<DOES_NOTHING>>(Stage::Economy).mistake,
+    assert_fails_with::<MULTIPLIES_MESSAGES>(Stage::Agree, "more than 10000 messages and timers are pending");
+    assert_fails_with::<MULTIPLIES_TIMERS>(Stage::Agree, "more than 10000 messages and timers are pending");
+    assert_fails_with::<FLOODS_ONE_NODE>(Stage::Agree, "more than 100000 messages, records and timers in one second");
+
+    assert_fails_with::<INVENTS_COMMAND>(Stage::Agree, "which no client has sent");
+    assert_fails_with::<DOES_NOTHING>(
+        Stage::Economy,
         "has no response after 10000 ms without faults, and there is no leader",
     );
+}
+
+fn assert_fails_with<const MODE: char>(stage: Stage, expected_text: &str) {
+    let description = checked_verdict::<Misbehaving<MODE>>(stage).mistake;
+    assert!(description.contains(expected_text), "{description}");
 }
 
 #[test]
@@ -66,8 +57,10 @@ fn stage_fails_if_too_few_runs_complete() {
 
 #[test]
 fn undecodable_message_is_explained() {
-    for failed in [checked_verdict::<Sender<Untagged>>(Stage::Agree), checked_verdict::<Sender<Skipping>>(Stage::Agree)]
-    {
+    let verdicts =
+        [checked_verdict::<Sender<Untagged>>(Stage::Agree), checked_verdict::<Sender<Skipping>>(Stage::Agree)];
+
+    for failed in verdicts {
         assert!(failed.mistake.contains("cannot be serialised and then deserialised"), "{}", failed.mistake);
         assert!(failed.story.contains("`untagged` or `skip_serializing_if`"), "{}", failed.story);
     }
@@ -78,26 +71,29 @@ fn panic_in_debug_or_drop_is_reported() {
     let failed = checked_verdict::<Sender<Unprintable>>(Stage::Agree);
     assert!(failed.mistake.contains("has no response") && failed.story.contains("`Debug` panicked"), "{failed:?}");
 
-    let failed = Judge::new(Design::of::<Misbehaving<PANICS_ON_DROP>>(), 0)
-        .stage(Stage::Agree, true, Duration::MAX)
-        .unwrap_err();
+    let judge = Judge::new(Design::of::<Misbehaving<PANICS_ON_DROP>>(), 0);
+    let failed = judge.stage(Stage::Agree, true, Duration::MAX).unwrap_err();
     assert_eq!(failed.mistake, "your code panicked outside of a step: `no end`");
 }
 
 #[test]
 fn nondeterministic_run_is_explained() {
-    let failed =
-        Judge::new(Design::of::<Modified<PanicsOnce>>(), 0).stage(Stage::Agree, true, Duration::MAX).unwrap_err();
+    let judge = Judge::new(Design::of::<Modified<PanicsOnce>>(), 0);
+    let failed = judge.stage(Stage::Agree, true, Duration::MAX).unwrap_err();
     assert!(failed.story.contains("HashMap"), "{failed:?}");
 }
 
 #[test]
 fn replay_rejects_invalid_plans() {
     let judge = Judge::new(Design::of::<Misbehaving<DOES_NOTHING>>(), 0);
-    for text in ["", "stage=0 seed=1 steps= noisy=", "stage=6 seed=1 steps= noisy=", "stage=1 seed=1 steps=a noisy=all"]
-    {
+    let invalid_plans =
+        ["", "stage=0 seed=1 steps= noisy=", "stage=6 seed=1 steps= noisy=", "stage=1 seed=1 steps=a noisy=all"];
+
+    for text in invalid_plans {
         assert!(judge.repeat(text, |_| {}).is_err(), "{text}");
     }
+
+    // A step that the seed doesn't generate is ignored.
     assert!(judge.repeat("stage=1 seed=1 steps=99999 noisy=", |_| {}).is_ok());
 }
 
@@ -114,7 +110,9 @@ const INVENTS_COMMAND: char = 'i';
 const DOES_NOTHING: char = 'n';
 
 /// A node that misbehaves in the way that `MODE` selects.
-struct Misbehaving<const MODE: char>(NodeSet);
+struct Misbehaving<const MODE: char> {
+    nodes: NodeSet,
+}
 
 impl<const MODE: char> Node for Misbehaving<MODE> {
     type Message = ();
@@ -122,7 +120,7 @@ impl<const MODE: char> Node for Misbehaving<MODE> {
     type Timer = u64;
 
     fn new(_: NodeId, nodes: NodeSet) -> Self {
-        Self(nodes)
+        Self { nodes }
     }
 
     fn replay(&mut self, (): ()) {}
@@ -133,9 +131,9 @@ impl<const MODE: char> Node for Misbehaving<MODE> {
             PANICS => panic!("no plan"),
             SETS_ZERO_TIMER => out.set_timer(0, 0..=0),
             SENDS_IN_A_LOOP => loop {
-                out.send(self.0, ());
+                out.send(self.nodes, ());
             },
-            MULTIPLIES_MESSAGES => out.send(self.0, ()),
+            MULTIPLIES_MESSAGES => out.send(self.nodes, ()),
             FLOODS_ONE_NODE => out.send(NodeSet::only(NodeId(1)), ()),
             MULTIPLIES_TIMERS => {
                 for child in 1..3 {
@@ -162,7 +160,10 @@ impl<const MODE: char> Drop for Misbehaving<MODE> {
 }
 
 /// A node that writes an `M` to disk and sends it to all nodes when it starts.
-struct Sender<M>(NodeSet, PhantomData<M>);
+struct Sender<M> {
+    nodes: NodeSet,
+    message_type: PhantomData<M>,
+}
 
 impl<M: Data + Default + Send + 'static> Node for Sender<M> {
     type Message = M;
@@ -170,7 +171,7 @@ impl<M: Data + Default + Send + 'static> Node for Sender<M> {
     type Timer = Unprintable;
 
     fn new(_: NodeId, nodes: NodeSet) -> Self {
-        Self(nodes, PhantomData)
+        Self { nodes, message_type: PhantomData }
     }
 
     fn replay(&mut self, _: M) {}
@@ -178,7 +179,7 @@ impl<M: Data + Default + Send + 'static> Node for Sender<M> {
     fn step(&mut self, event: Event<M, Unprintable, Command>, out: &mut Out<Self>) {
         if matches!(event, Event::Start) {
             out.persist(M::default());
-            out.send(self.0, M::default());
+            out.send(self.nodes, M::default());
             out.set_timer(Unprintable, 1..=1);
         }
     }
@@ -188,6 +189,7 @@ impl<M: Data + Default + Send + 'static> Node for Sender<M> {
     }
 }
 
+// The encoding can't read back either of the next two types.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(untagged)]
 enum Untagged {

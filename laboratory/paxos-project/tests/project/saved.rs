@@ -1,4 +1,5 @@
-//! Checks that saved runs replay with the same events in later versions of the grader.
+//! Checks that saved runs replay with the same events in later versions of the grader. A saved run starts with its
+//! *plan*, a line that gives the stage, the seed and the steps to execute.
 
 use std::cell::RefCell;
 
@@ -7,6 +8,7 @@ use paxos_project::{Design, Judge};
 use crate::{assert_golden_file, multi_paxos};
 
 thread_local! {
+    /// The events of the current replay. The grader takes a plain function pointer, which can't capture a local.
     static EVENTS: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
 }
 
@@ -17,7 +19,7 @@ fn saved_runs_replay_unchanged() {
     let judge = Judge::new(Design::of::<multi_paxos::Replica>(), 0);
     let mut summary = String::new();
 
-    for (stage, field, step_count) in [
+    for (stage, steps_key, step_count) in [
         (2, "steps", 12),
         (3, "steps", 30),
         (4, "steps", 30),
@@ -32,14 +34,17 @@ fn saved_runs_replay_unchanged() {
     ] {
         for seed in 1..=8 {
             let steps: Vec<String> = (0..step_count).map(|step: u64| step.to_string()).collect();
-            let plan = format!("stage={stage} seed={seed} {field}={} noisy=all", steps.join(","));
-            let print = |line: &str| EVENTS.with_borrow_mut(|events| events.push(line.to_owned()));
-            assert_eq!(judge.repeat(&plan, print), Ok(None));
+            let plan = format!("stage={stage} seed={seed} {steps_key}={} noisy=all", steps.join(","));
+
+            let record_event = |line: &str| EVENTS.with_borrow_mut(|events| events.push(line.to_owned()));
+            assert_eq!(judge.repeat(&plan, record_event), Ok(None));
 
             let events = EVENTS.take();
             let hash = events.concat().bytes().fold(0u32, |hash, byte| hash.wrapping_mul(31).wrapping_add(byte.into()));
-            summary +=
-                &format!("stage {stage}, seed {seed}, {step_count} {field}: {} events, hash {hash}\n", events.len());
+            summary += &format!(
+                "stage {stage}, seed {seed}, {step_count} {steps_key}: {} events, hash {hash}\n",
+                events.len()
+            );
         }
     }
 

@@ -1,16 +1,21 @@
 //! The network of a search run, which decides whether each message arrives now, twice or in a later turn.
+//!
+//! Only the nodes in the run's current *group* exchange messages. Delayed messages wait in the *backlog*.
 
 use paxos_process::{NodeId, NodeSet};
 
 use super::SearchRun;
-use crate::{ledger::Failure, search::cluster::InFlight};
+use crate::{
+    ledger::Failure,
+    search::cluster::{InFlight, Timing},
+};
 
 /// When a group stops exchanging messages.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Until {
     /// Only when it runs out of messages or hops.
     Quiet,
-    /// When the number of elections won exceeds `elections`.
+    /// When the number of elections won exceeds `elections`. Meanwhile, late messages may reach the `candidate`.
     Elected { elections: u64, candidate: NodeId },
     /// When the delivered log grows beyond this length.
     Delivered(usize),
@@ -37,10 +42,10 @@ impl SearchRun<'_> {
                 // Delay the messages that leave the group. Otherwise, a node outside it would always receive the
                 // campaign's messages before the proposals.
                 self.delay_all();
-                self.deliver_late(NodeSet::only(candidate), self.profile.late_during_elections())?;
+                self.deliver_late(NodeSet::only(candidate), self.profile.late_chance_in_election())?;
             }
 
-            if self.random.chance(self.profile.reordered) {
+            if self.random.chance(self.profile.reorder_chance) {
                 self.random.shuffle(&mut messages);
             }
             for message in messages {
@@ -77,15 +82,15 @@ impl SearchRun<'_> {
     /// Delivers a message, and sometimes a duplicate of it, either immediately or in a later turn.
     fn deliver_message(&mut self, message: InFlight) -> Result<(), Failure> {
         let duplicates_immediately = self.random.chance(40);
-        if !self.roll_fault(self.profile.duplicated) {
-            return self.cluster.deliver_message(message, false);
+        if !self.roll_fault(self.profile.duplication_chance) {
+            return self.cluster.deliver_message(message, Timing::OnTime);
         }
 
         let mut duplicate = message.clone();
         duplicate.is_duplicate = true;
-        self.cluster.deliver_message(message, false)?;
+        self.cluster.deliver_message(message, Timing::OnTime)?;
         if duplicates_immediately {
-            return self.cluster.deliver_message(duplicate, false);
+            return self.cluster.deliver_message(duplicate, Timing::OnTime);
         }
         self.delay(duplicate);
         Ok(())
@@ -99,20 +104,23 @@ impl SearchRun<'_> {
         }
 
         let kind_mask = self.random.below(u64::MAX);
+        // Usually, only messages from earlier turns qualify.
         let cutoff_turn = self.cluster.turn + u64::from(self.random.chance(30));
         let is_selected = |message: &InFlight| {
             recipients.contains(message.packet.to) && message.turn < cutoff_turn && message.matches_kinds(kind_mask)
         };
-        let mut selected: Vec<usize> =
+
+        let mut selected_positions: Vec<usize> =
             (0..self.backlog.len()).filter(|position| is_selected(&self.backlog[*position])).collect();
-        if self.random.chance(self.profile.reordered) {
-            self.random.shuffle(&mut selected);
+        if self.random.chance(self.profile.reorder_chance) {
+            self.random.shuffle(&mut selected_positions);
         }
 
         let first_reply = self.cluster.pending.len();
-        for position in selected {
+        for position in selected_positions {
+            // A late arrival counts as a fault, so that shrinking can remove it.
             if self.roll_fault(100) {
-                self.cluster.deliver_message(self.backlog[position].clone(), true)?;
+                self.cluster.deliver_message(self.backlog[position].clone(), Timing::Late)?;
                 self.backlog[position].is_duplicate = true;
             }
         }
@@ -120,7 +128,10 @@ impl SearchRun<'_> {
         let reply_kind_mask = self.random.below(u64::MAX);
         let replies: Vec<InFlight> =
             self.cluster.pending.extract_if(first_reply.., |reply| reply.matches_kinds(reply_kind_mask)).collect();
-        replies.into_iter().try_for_each(|reply| self.deliver_message(reply))
+        for reply in replies {
+            self.deliver_message(reply)?;
+        }
+        Ok(())
     }
 
     /// Keeps a message for a later turn, or drops it if the backlog is full.
@@ -137,6 +148,7 @@ impl SearchRun<'_> {
         let is_picked = self.random.chance(percent);
         let is_injected =
             is_picked && self.plan.allowed_faults.as_ref().is_none_or(|allowed| allowed.contains(&self.fault_id));
+
         if is_injected {
             self.message_faults.push(self.fault_id);
         }
