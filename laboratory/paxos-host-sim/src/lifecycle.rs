@@ -1,8 +1,8 @@
 //! The lifecycle of a simulated node, from its launch to its exit, as in `paxos-server/src/start`.
 //!
 //! [`start::next_step`] decides what a starting node does next, such as querying its peers, opening its data or running
-//! its replica. This file performs those steps. It also ends the run if the node reaches a [`DocumentedLimit`], which
-//! is an operator's mistake that no node could detect.
+//! its replica. This file performs those steps. It also ends the simulated run if the node reaches a
+//! [`DocumentedLimit`], a situation in which the host's guarantees no longer hold.
 
 use std::{collections::BTreeMap, convert::Infallible, rc::Rc, time::Duration};
 

@@ -140,7 +140,6 @@ where
             .iter()
             .position(|name| *name == own_name)
             .context("invalid init message: node_id is not in node_ids")?;
-        let own_id = node_id_at(own_index);
 
         let node_count = u8::try_from(node_names.len())
             .ok()
@@ -149,6 +148,7 @@ where
         let quorums =
             Quorums::majority(NodeSet::first(node_count)).context("invalid init message: node_ids is empty")?;
 
+        let own_id = node_id_at(own_index);
         let seed = RandomState::new().hash_one(own_index);
         let data_dir = directory.join(&own_name);
         let log_identity = identity(Protocol::Multi.words(), own_id, "maelstrom", &quorums);

@@ -176,7 +176,7 @@ impl Network {
             sampler: Arc::clone(&self.sampler),
         };
 
-        // Prepare a proxy for every possible peer. Clients use the direction from the node to itself.
+        // Prepare a proxy for every possible peer. Clients use the direction from the node's representative to itself.
         let mut proxies = BTreeMap::from([(Caller::Client, proxy_from(to))]);
         for peer in (0..NodeId::LIMIT).map(NodeId) {
             proxies.insert(Caller::Peer(peer), proxy_from(self.representative(peer)));

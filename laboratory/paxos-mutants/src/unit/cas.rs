@@ -20,7 +20,7 @@ pub(super) fn checks<P: SameInterfaceAs<Registers>>(make: impl Fn(NodeId, Quorum
     let accept = |ballot, next_ballot| Message::Accept { key, ballot, register: empty_register(), next: next_ballot };
     let is_vote = |message: &P::Message| matches!(message, Message::Accepted { .. });
 
-    // Node 1 removes ("collects") the register. It votes itself, and then receives the other two votes.
+    // Node 1 removes ("collects") the register. It casts its own vote, and then receives the other two.
     let mut collector = new_node();
     let promise = Message::Promise { key, ballot: first_ballot, accepted: None, forgotten: None };
     collector.request(Request::Collect(key)).receive(2, promise);

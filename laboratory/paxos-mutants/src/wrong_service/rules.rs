@@ -1,5 +1,5 @@
 //! The bugs in how the service responds to its clients. The *mutant* S1 acknowledges a command as soon as it is
-//! proposed, and S3 reports proposed commands as failed when the leader steps down.
+//! proposed, and S3 reports proposed commands as not executed when the leader steps down.
 
 use std::collections::{BTreeMap, BTreeSet};
 
