@@ -21,6 +21,9 @@ use crate::{
 
 pub(crate) use charts::{EXTRA_FIGURE_SUFFIXES, custom_figures, start_throughput_axes_at_zero};
 
+/// The grey that charts use for values that weren't measured here.
+const THEORY_HUE: u8 = 9;
+
 /// A benchmark scenario: a question, and the runs that answer it.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -34,7 +34,12 @@ mod chapter;
 mod page;
 mod still;
 
+use paxos_process::NodeId;
+
 use self::{page::Page, strings::StringTable};
+
+/// Stands in for the proposer in a ballot that doesn't identify one.
+const NO_OWNER: NodeId = NodeId(0);
 
 /// A language in which the essay is available.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

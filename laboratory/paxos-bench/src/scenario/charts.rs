@@ -6,7 +6,7 @@
 use paxos_plot::{Axis, Bar, Bars, Chart, Curve, Curves, Figure, Line, Mark, Point, Series};
 use serde::Deserialize;
 
-use super::{Drawing, machine, notes::annotate, regions};
+use super::{Drawing, THEORY_HUE, machine, notes::annotate, regions};
 use crate::{
     Arrivals, Cell, Costs, Estimate, Fault, MILLISECOND, Measured, Results, Run, SECOND, Setting, Statistic, Time,
     Timing, cell::number_in_label, scope::Quantity, statistics::statistic,
@@ -362,8 +362,6 @@ fn plot_against_setting(name: &str, title: &str, y: Axis, statistic_name: &str, 
 
 /// The number of colours in the palette, not counting the grey for theoretical values.
 const HUE_COUNT: usize = 9;
-/// The grey for values that weren't measured here.
-pub(super) const THEORY_HUE: u8 = 9;
 
 // The scales that `Axis::new` accepts.
 const LINEAR: bool = false;

@@ -4,7 +4,7 @@ use paxos_catalogue::Protocol;
 use paxos_plot::{Axis, Bars, Curve, Line, Point, Series};
 use paxos_quorums::Egalitarian;
 
-use super::charts::THEORY_HUE;
+use super::THEORY_HUE;
 use crate::{Cell, MILLISECOND, Measured, Results, Setting, mean_of, statistics::statistic};
 
 /// Returns a client's theoretical latency in milliseconds, which consists of two round trips: from the client to the

@@ -11,6 +11,7 @@ use paxos_messages::Ballot;
 use paxos_process::{NodeId, NodeSet};
 
 use super::{
+    NO_OWNER,
     design::{Design, Flaw, Rule},
     strings::{Localise, StringTable, localise},
 };
@@ -19,8 +20,6 @@ pub(super) const N1: NodeId = NodeId(1);
 pub(super) const N2: NodeId = NodeId(2);
 pub(super) const N3: NodeId = NodeId(3);
 pub(super) const NODES: [NodeId; 3] = [N1, N2, N3];
-/// Stands in for the proposer in a ballot that doesn't identify one.
-pub(super) const NO_OWNER: NodeId = NodeId(0);
 
 /// One of the two values that the nodes choose between.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -9,7 +9,7 @@ use std::{
 use paxos_messages::Ballot;
 use paxos_process::NodeId;
 
-use super::cluster::NO_OWNER;
+use super::NO_OWNER;
 
 /// The translated strings of one edition, parsed from lines such as `move-ask = {from} asks {to}`.
 pub(super) struct StringTable {
