@@ -62,7 +62,8 @@ pub(crate) fn check_long_tests(files: &[TextFile]) -> Vec<Failure> {
     files_not_run.map(|file| Failure::new(&file.path, problem, &help)).collect()
 }
 
-/// Checks that a crate whose manifest sets `test = false` has no unit tests, because cargo would never run them.
+/// Checks that a crate whose manifest sets `test = false` has no unit tests in `src/`, because `cargo test` would never
+/// run them. If the crate has both a library and a program, only the library's setting counts.
 pub(crate) fn check_unit_tests(crates: &[Crate], files: &[TextFile]) -> Vec<Failure> {
     let has_tests = |file: &TextFile| file.text.lines().any(|line| is_test_attribute(line.trim()));
 

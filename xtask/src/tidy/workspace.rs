@@ -26,7 +26,7 @@ pub(crate) struct Crate {
     pub(crate) dir: String,
     /// Whether a plain `cargo build` or `cargo test` includes this crate.
     pub(crate) is_default_member: bool,
-    /// Whether the manifest sets `test = false` for the library, or for the program if there is no library.
+    /// Whether the manifest sets `test = false` for `src/lib.rs`, or for `src/main.rs` if there is no library.
     pub(crate) skips_unit_tests: bool,
     pub(crate) dependencies: Vec<Dependency>,
 }

@@ -134,7 +134,7 @@ fn interpreter_rules_for_multi_paxos_cannot_hide_code() {
 }
 
 /// The prover's model replays each record as soon as it is written, but a real node replays only after a restart. A
-/// real node would therefore send the false votes even though `replay` hangs.
+/// real node would therefore send the false votes, which wait only for the disk, even though `replay` hangs.
 #[needs("z3")]
 #[test]
 fn an_infinite_loop_in_replay_cannot_hide_a_message() {
