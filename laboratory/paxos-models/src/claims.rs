@@ -331,8 +331,8 @@ pub fn named(name: &str) -> Option<Claim> {
     all().into_iter().find(|claim| claim.name == name)
 }
 
-/// Returns the setting for claims without the suffix `-short`. Records are durable as soon as they are written, which
-/// omits no behaviour as long as no node crashes.
+/// Returns the setting for crash-free claims without the suffix `-short`. Records are durable as soon as they are
+/// written, which omits no behaviour as long as no node crashes.
 const fn full_setting(quorums: Quorums) -> Setting {
     Setting { disk: Disk::AtOnce, ..Setting::new(quorums) }
 }

@@ -80,7 +80,7 @@ impl History {
     }
 
     /// Returns the first recorded problem, or otherwise checks that `all_calls` is linearizable. Unlike `self.calls`,
-    /// it includes the calls that are still pending.
+    /// `all_calls` includes the calls that are still pending.
     fn find_problem(&mut self, all_calls: &[Call]) -> Option<String> {
         if self.first_problem.is_some() {
             return self.first_problem.clone();

@@ -1,9 +1,9 @@
 //! Shrinks a failing run to make the failure easier to understand.
 //!
 //! Shrinking has two stages. [`Combination::shrunk`] simplifies the run's settings, with fewer features, a smaller
-//! cluster, fewer kinds of faults and a shorter fault phase. [`Combination::script`] then writes the run as a *script*,
-//! a list of steps that can be replayed without a clock. If the failure is an invariant violation, it also removes the
-//! steps that the violation doesn't need.
+//! cluster, fewer kinds of faults and a shorter fault phase. This works for any failure. [`Combination::script`] then
+//! writes the run as a *script*, a list of steps that can be replayed without a clock. If the failure is an invariant
+//! violation that doesn't depend on lease timing, it also removes the steps that the violation doesn't need.
 
 use std::{collections::BTreeMap, time::Duration};
 

@@ -252,7 +252,7 @@ impl CoordinationLoad {
         (node, paxos_kv::Request::client(self.last_id, Request::new(self.last_id, call).ask()))
     }
 
-    /// Appends the requests for one poll during the faults. The client calls go to `node`.
+    /// Appends one round of random requests while faults are being injected. The client calls go to `node`.
     fn add_random_requests<P: Coordinator>(
         &mut self,
         now: Duration,
@@ -265,7 +265,7 @@ impl CoordinationLoad {
         requests.push(self.start_call(now, node, call));
         requests.extend(self.maybe_withdraw_write());
 
-        // Mark one more member as upgraded.
+        // During a rolling upgrade, occasionally mark one more member as upgraded.
         if self.simulates_upgrade
             && let Some(old_member) = world.process(node).member().outdated().iter().next()
             && self.rng.random_bool(0.3)

@@ -2,7 +2,7 @@
 //! keys, usually at the node that it believes is the leader. The clients' history is checked at the end of the run.
 //!
 //! The clients see only the nodes' outputs and never their state, so they can test any process that has the store's
-//! requests and outputs. Each request carries a *token*, which the node returns in its response.
+//! requests and outputs. Each client request carries a *token*, which the node returns in its response.
 
 mod client;
 mod observations;
