@@ -22,8 +22,8 @@ fn external_protocol_is_measured_and_checked() {
     results.measure(0..1, &AtomicBool::new(false), &|| {});
 
     for point in &results.points {
-        let has_agreement = point.runs[0].verdict.agreement == Some(true);
-        assert!(point.holds() && has_agreement, "{}: {}", point.name(), point.why());
+        assert!(point.holds(), "{}: {}", point.name(), point.why());
+        assert_eq!(point.runs[0].verdict.agreement, Some(true), "{}: {}", point.name(), point.why());
     }
 
     let for_both_protocols = |panel, statistic_name| {

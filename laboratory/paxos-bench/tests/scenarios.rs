@@ -113,11 +113,11 @@ fn book_path(name: &str) -> PathBuf {
 /// Adds a message to `failures` unless the book's file `name` contains exactly `text`. When updating, writes the file
 /// first.
 fn check_book_file(name: &str, text: &str, failures: &mut Vec<String>) {
-    let contents_never = book_path(name);
+    let file = book_path(name);
     if is_updating() {
-        fs::write(&contents_never, text).expect("the file can be written");
+        fs::write(&file, text).expect("the file can be written");
     }
-    if !fs::read_to_string(&contents_never).is_ok_and(|contents| contents == text) {
+    if !fs::read_to_string(&file).is_ok_and(|contents| contents == text) {
         failures.push(format!("{name} in the book is different: UPDATE_GOLDEN=1 writes it again"));
     }
 }
@@ -128,6 +128,7 @@ fn checksum_comment(text: &str) -> String {
     format!("\n<!-- first runs: {checksum:08x} -->\n")
 }
 
+/// Returns the section of `page` that `checksum_line` ends, from its heading up to but excluding that line.
 fn section_ending_with<'a>(page: &'a str, checksum_line: &str) -> Option<&'a str> {
     let (text_before, _) = page.split_once(checksum_line)?;
     let heading_start = text_before.rfind("\n## ")?;

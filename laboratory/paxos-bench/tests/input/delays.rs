@@ -58,7 +58,7 @@ fn words_that_only_look_like_units_are_ignored() {
 
 #[test]
 fn index_columns_and_other_statistics_are_skipped() {
-    let with_one_statistic = [
+    let without_a_warning = [
         ",from,to,ms\n0,us,eu,80\n1,us,asia,150\n2,eu,asia,210",
         "1 us eu 80\n2 us asia 150\n7 eu asia 210",
         "from to rtt\n1 us eu 80\n2 us asia 150\n3 eu asia 210",
@@ -66,7 +66,7 @@ fn index_columns_and_other_statistics_are_skipped() {
         ",us,eu,asia\n0,0,80,150\n1,80,0,210\n2,150,210,0",
         "rtt,from,to\n80,us,eu\n150,us,asia\n210,eu,asia",
     ];
-    assert_same_network(&with_one_statistic, 0);
+    assert_same_network(&without_a_warning, 0);
 
     let with_a_warning = [
         "from,to,min,avg,max\nus,eu,70,80,99\nus,asia,140,150,160\neu,asia,200,210,290\nTotal,,410,440,549",
