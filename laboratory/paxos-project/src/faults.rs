@@ -1,6 +1,6 @@
 //! Generates the commands and faults of a timed run from a seed.
 //!
-//! Purely random faults rarely expose a safety bug, which takes several events in a particular order. Most runs
+//! Purely random faults rarely expose a safety bug, which takes several events in a particular order. Most timed runs
 //! therefore consist of *episodes*, short scenarios that each target one rule of the protocol. These runs also test
 //! progress. `search.rs` finds the bugs that no episode anticipates.
 //!

@@ -1,8 +1,8 @@
 //! The grader. It runs a stage's *plans* (sequences of commands and faults) and shrinks a failing one to a short
 //! counterexample.
 //!
-//! Every stage has timed runs made of *episodes*, the fault scenarios in `faults.rs`. Stages 3 and 4 add the untimed
-//! runs of `search.rs`. Budgets count *work*, measured in simulated events, so that they don't depend on the machine.
+//! Every stage has timed runs, which in stages 1 to 4 consist of *episodes*, the scenarios in `faults.rs`. Stages 3 and
+//! 4 add the untimed runs of `search.rs`. Budgets count *work*, measured in simulated events.
 
 use std::{
     any::Any,
@@ -176,13 +176,11 @@ impl Judge {
         })
     }
 
-    /// The common seed's runs always count, so a teacher's seed finds every bug that the students' seed finds. It adds
-    /// runs only to the stages that have a search. The other stages have so few runs that one seed would find a rare
-    /// bug and the next would miss it.
+    /// Executes all the runs of a stage.
     ///
-    /// The runs that all students get always count, so another seed finds every bug that they find. It adds runs only
-    /// to the stages that have a search. The other stages have so few runs that one seed would find a rare bug and the
-    /// next would miss it.
+    /// The common seed's runs always count, so a teacher's seed finds every bug that the students' seed finds. A
+    /// teacher's seed adds runs only to the stages that have a search. The other stages have so few runs that one seed
+    /// would find a rare bug and the next would miss it.
     fn grade(&self, stage: Stage, shrink: bool) -> Result<(), Failed> {
         if self.seed != COMMON_SEED && stage.has_search() {
             self.check_runs(self.episode_runs(stage, self.seed), shrink)?;

@@ -55,7 +55,8 @@ fn grade_and_report(judge: &Judge, stage: Stage, shrink: bool) -> bool {
     let verdict = judge.stage(stage, shrink, STEP_TIMEOUT);
     let Failed { mistake: headline, story, saved, drawing } = verdict.err().unwrap_or_default();
 
-    // These are the same fields as in the other labs, each followed by a record separator.
+    // These are the same fields as in the other labs (see `encode_report` in `paxos-labs`), each followed by a record
+    // separator.
     let fields = [
         &secret,
         &headline,

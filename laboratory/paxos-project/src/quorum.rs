@@ -3,7 +3,7 @@
 //! The last message of a quorum triggers the decision, but the bug can be in any of them. The grader can't interpret
 //! messages, so it selects those that are identical to the last one or that reply to an identical request.
 //!
-//! Every `usize` here is a *line*, the index of an event in the trace. A line's `cause` is the line that triggered it.
+//! A *line* is the index of an event in the trace. A line's `cause` is the line that triggered it.
 
 use paxos_messages::Bytes;
 use paxos_process::{NodeId, NodeSet};

@@ -67,8 +67,9 @@ struct TimedRun<'a> {
     fault_rates: Rates,
     /// The IDs of the messages that were picked to be lost, duplicated or late.
     message_faults: Vec<u64>,
-    /// The second in which the latest step happened, and the number of effects in it, for detecting floods.
+    /// The second in which a node last took a step.
     current_second: u64,
+    /// The number of effects in `current_second`, for detecting floods.
     effects_in_second: u64,
     costs: Costs,
     trace: Trace,

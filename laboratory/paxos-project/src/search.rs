@@ -27,7 +27,7 @@ use crate::{
 };
 
 /// Generates the search's plans one at a time, dividing a budget of *work* (simulated steps) among the search methods.
-/// The runs with short and long logs alternate, and the [`FINAL_METHODS`] follow.
+/// The runs with short and long logs are interleaved, and the [`FINAL_METHODS`] follow.
 pub(crate) struct Search {
     stage: Stage,
     random: Random,

@@ -188,8 +188,7 @@ impl Trace {
             return distinct(ranked);
         }
 
-        // Show where each of the two conflicting commands was first proposed, or the last request for a stalled
-        // one.
+        // Show where each of the two conflicting commands was first proposed, or a stalled client's last request.
         if is_disagreement {
             ranked.extend(key_lines.iter().filter_map(|delivery| self.first_proposal_of(*delivery)));
         }
@@ -252,7 +251,8 @@ impl Trace {
         positions
     }
 
-    /// Returns the line after the request in the path of the command that is delivered at `delivery`.
+    /// Returns the line that shows the first proposal of the command delivered at `delivery`. This is the second line
+    /// of its `path_of_command`, which starts with the request.
     fn first_proposal_of(&self, delivery: usize) -> Option<usize> {
         let TraceEvent::Delivered(command) = &self.lines[delivery].event else { return None };
         let client = clients_in(&command.0).next()?;

@@ -248,8 +248,8 @@ impl TimedRun<'_> {
             return;
         }
 
-        // In one crash out of four, some unsynced records have reached the disk. This random choice doesn't depend on
-        // the time, so a shrunk run makes the same one.
+        // A write can reach the disk before it is synced, so there is a one in four chance that some unsynced records
+        // survive. This random choice doesn't depend on the time, so a shrunk run makes the same one.
         let unsynced_count = self.world.unsynced(node);
         let roll = random(&[self.plan.seed, node.0.into(), 0, 0]);
         let kept_count = if roll.is_multiple_of(4) && unsynced_count > 0 {

@@ -349,7 +349,7 @@ const DEDUPLICATION_WINDOW: usize = 16;
 /// The work budget of one run.
 const MAX_STEPS_PER_RUN: u64 = 300_000;
 
-// How much of each other kind of work counts as one step.
+// Work is measured in steps. Each of these amounts counts as one more step.
 const BYTES_PER_STEP: u64 = 64;
 const REPLAYED_RECORDS_PER_STEP: u64 = 4;
 const TIMERS_PER_STEP: u64 = 16;

@@ -1,6 +1,7 @@
 //! The network of a search run, which decides whether each message arrives now, twice or in a later turn.
 //!
-//! Only the nodes in the run's current *group* exchange messages. Delayed messages wait in the *backlog*.
+//! Messages are exchanged within the run's current *group* of nodes. Delayed messages wait in the *backlog*, and can
+//! later reach nodes outside the group too.
 
 use paxos_process::{NodeId, NodeSet};
 
