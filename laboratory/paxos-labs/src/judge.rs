@@ -71,7 +71,7 @@ pub fn judge(lab: &Lab, rules: &'static Rules, max_states: usize) -> Verdict {
     if rendered_run.is_none() && lab.name == "decide" {
         match run_suite(rules) {
             Some(Failure::Counterexample(counterexample)) => {
-                rendered_run = Some(explain_counterexample(lab, rules, &counterexample))
+                rendered_run = Some(explain_counterexample(lab, rules, &counterexample));
             }
             Some(Failure::WithoutRun(Fault { text, chapter }, consequence)) => {
                 return Verdict { chapter, ..Verdict::without_run(&text, consequence) };

@@ -97,10 +97,10 @@ impl PredictedState {
     fn apply(&mut self, fault: &Fault, setting: &Setting) {
         match (fault, self.leader) {
             (&Fault::Crash(node), _) | (Fault::CrashLeader, Some(node)) => {
-                _ = self.down.entry(node).or_insert(Failure::Crashed)
+                _ = self.down.entry(node).or_insert(Failure::Crashed);
             }
             (&Fault::PowerOff(node), _) | (Fault::PowerOffLeader, Some(node)) => {
-                _ = self.down.insert(node, Failure::PoweredOff)
+                _ = self.down.insert(node, Failure::PoweredOff);
             }
             (Fault::CrashLeader | Fault::PowerOffLeader, None) => self.unpredictable_faults += 1,
             (Fault::Restart, _) => {

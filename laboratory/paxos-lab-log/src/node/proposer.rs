@@ -139,7 +139,7 @@ impl Node {
         let may_propose = self.may_propose();
         match self.proposer.as_mut().filter(|proposer| proposer.is_elected) {
             Some(leader) if may_propose => {
-                leader.propose(self.cluster.nodes, leader.next_slot, Entry::Command(command), out)
+                leader.propose(self.cluster.nodes, leader.next_slot, Entry::Command(command), out);
             }
             Some(_) => out.emit(rejection(Refusal::Busy)),
             None => out.emit(rejection(Refusal::NotLeader(None))),

@@ -107,7 +107,7 @@ impl SearchRun<'_> {
                 Move::Replicate => self.decide()?,
                 Move::Heartbeat => self.maybe_send_heartbeats()?,
                 Move::LateToLeader => {
-                    self.deliver_late(self.leader().into_iter().collect(), self.profile.late_chance)?
+                    self.deliver_late(self.leader().into_iter().collect(), self.profile.late_chance)?;
                 }
                 Move::LateToAny => {
                     let recipients = self.random.one_of(&[self.group, self.profile.nodes, self.profile.nodes]);
