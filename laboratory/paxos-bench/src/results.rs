@@ -163,7 +163,7 @@ impl Results {
     ///
     /// Every cell gets its first run before any gets its second, and so on, so that other programs on the machine
     /// disturb all cells equally. Simulations run in parallel on all CPU cores, whereas runs on real nodes execute one
-    /// at a time. `progress` is called after each run.
+    /// at a time. `progress` is called once per cell and seed, even if that run is skipped.
     pub fn measure(&mut self, seeds: Range<u64>, stop: &AtomicBool, progress: &(dyn Fn() + Sync)) {
         let points: Vec<_> = self.points.iter_mut().map(Mutex::new).collect();
         let backend = &self.backend;

@@ -180,7 +180,7 @@ impl Rules {
 #[derive(Clone)]
 pub struct State {
     value: Arc<dyn Any + Send + Sync>,
-    /// A hash of the arguments of all calls so far.
+    /// A hash of all the calls that [`Self::record_call`] has recorded.
     history_hash: u64,
 }
 

@@ -8,8 +8,9 @@ use super::THEORY_HUE;
 use crate::{Cell, MILLISECOND, Measured, Results, Setting, mean_of, statistics::statistic};
 
 /// Returns a client's theoretical latency in milliseconds, which consists of two round trips: from the client to the
-/// node that serves it, and from that node to the farthest member of its nearest quorum. Returns `None` for protocols
-/// in which commands can collide. `region_index` is the client's region, as an index into [`Setting::clients`].
+/// node that serves it, and from that node to the farthest member of its nearest quorum. It assumes that commands
+/// don't conflict, and returns `None` for leaderless contenders other than `cas` and `epaxos`. `region_index` is the
+/// client's region, as an index into [`Setting::clients`].
 fn theoretical_latency(cell: &Cell, region_index: usize) -> Option<f64> {
     let Setting { network, nodes, clients, leader, .. } = &cell.setting;
     let client_region = *clients.get(region_index)?;

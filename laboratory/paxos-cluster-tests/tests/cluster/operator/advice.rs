@@ -92,7 +92,7 @@ impl Site {
         }
     }
 
-    /// Reads each node's log and follows any advice in it.
+    /// Reads each running node's log and follows any advice in it.
     pub(super) fn follow_node_advice(&mut self) {
         for id in self.running_nodes() {
             let Some(process) = &mut self.machine_mut(id).process else { continue };
