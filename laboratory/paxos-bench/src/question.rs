@@ -29,7 +29,8 @@ impl Question {
     ///
     /// # Errors
     ///
-    /// Fails if an override has no value, or if two overrides have the same key.
+    /// Fails if an override has no value, or if a key is repeated. A key may be repeated for different links, and so
+    /// may `slow-disk` and `slow-node`.
     pub fn new(changes: &[String], schedule: Option<(String, String)>) -> Result<Self, String> {
         let changes = changes.iter().map(|change| {
             let (key, values) = change.split_once('=').unwrap_or((change, ""));

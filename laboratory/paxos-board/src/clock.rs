@@ -153,8 +153,8 @@ impl Clock {
 
     /// Returns the send and arrival times of the messages in flight.
     ///
-    /// Each link's latency differs from the configured delay by up to 10%, so that few messages arrive at the same
-    /// time. A link's latency is fixed, so it delivers its messages in order, as TCP does.
+    /// The latency between two nodes differs from the configured delay by up to 10%, so that few messages arrive at the
+    /// same time. A link's latency is fixed, so it delivers its messages in order, as TCP does.
     fn trips(&self, Timing { delay, .. }: Timing) -> impl Iterator<Item = Trip> {
         self.in_flight.iter().map(move |(Packet { from, to, .. }, sent_at)| {
             let link_seed = u32::from(from.0) * u32::from(to.0);

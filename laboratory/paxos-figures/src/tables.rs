@@ -169,7 +169,8 @@ fn draw_table(canvas: &mut Canvas, scene: &Scene<'_>, columns: &[ColumnContent],
     }
 }
 
-/// Returns the width that each column needs. A column is equally wide in all tables, so that they are easy to compare.
+/// Returns the width that each column needs. A column is equally wide in the tables of all `scenes`, so that they are
+/// easy to compare.
 fn column_widths(scenes: &[Scene<'_>], separator: char) -> Vec<i32> {
     let min_width = |column: &ColumnContent| {
         let widest_cell = column.cells.iter().map(|cell| text_width(&cell.lines)).max().unwrap_or(0);

@@ -41,7 +41,7 @@ impl Mutator {
         &inputs[self.rng.random_range(0..inputs.len())]
     }
 
-    /// Applies one random mutation to a range of up to 64 bytes.
+    /// Applies one random mutation at a random offset. Most mutations affect a range of up to 64 bytes.
     fn mutate(&mut self, bytes: &mut Vec<u8>, inputs: &[Vec<u8>]) {
         let offset = self.rng.random_range(0..=bytes.len());
         let length = self.rng.random_range(0..=(bytes.len() - offset).min(64));

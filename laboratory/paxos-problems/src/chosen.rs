@@ -100,7 +100,7 @@ fn is_contested(run: &Run, slot: usize) -> bool {
     voted_values(run, slot).len() >= 2 && voters.len() >= MAJORITY
 }
 
-/// Whether `slot` has this outcome, and the outcome isn't obvious from the table.
+/// Whether `slot` has this outcome, in a form that makes a good problem. Any slot with one possible value qualifies.
 fn is_hard(run: &Run, slot: usize, outcome: Outcome) -> bool {
     let values = voted_values(run, slot);
     let voters = |value| run.cluster.votes_for(slot, value).map(|cast| cast.node).collect::<NodeSet>();

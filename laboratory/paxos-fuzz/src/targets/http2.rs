@@ -3,7 +3,7 @@
 //! Properties:
 //!
 //! - The filter's output is the same however the stream is split into chunks.
-//! - Each call produces a bounded amount of output, and the filter never buffers more bytes than it has received.
+//! - Each call produces a bounded amount of output, and the filter never buffers more bytes than the stream contains.
 //! - Each request's headers are passed on in a single frame that `h2` accepts. An independent decoder for HPACK
 //!   (HTTP/2's header compression) can read them without a dynamic table, and they contain only printable characters.
 
