@@ -14,7 +14,7 @@
 //! Read the source in this order:
 //!
 //! 1. `promise.rs` is the first lab, with its types, its test cases and the sentences that explain mistakes.
-//! 2. `rules.rs` lists a node's rules. The correct versions come from the labs' solutions.
+//! 2. `rules.rs` lists a node's rules. The correct versions come from the labs' solutions, except for lab 3's.
 //! 3. `node.rs` implements the node, and `roles.rs` implements its roles.
 //! 4. `lab.rs` lists the labs, each with its wrong versions and the clusters to search.
 //! 5. `judge.rs` grades a rule using the searches in `search.rs` and `progress.rs`. In lab 5 the student writes a
