@@ -97,9 +97,16 @@ pub fn options_for(protocol: &str, tuning: Tuning) -> impl Iterator<Item = (Stri
 /// The names of the [`Tuning`] options that a protocol supports.
 fn tuning_options(protocol: &str) -> &'static [&'static str] {
     match protocol {
-        "multi" => {
-            &["receipts", "short_waits", "measured", "catch_up_first", "backs_off", "asks_again", "detects_loss"]
-        }
+        "multi" => &[
+            "receipts",
+            "short_waits",
+            "measured",
+            "catch_up_first",
+            "backs_off",
+            "asks_again",
+            "detects_loss",
+            "tolerates_delays",
+        ],
         "kv" => &[
             "receipts",
             "short_waits",
@@ -109,8 +116,17 @@ fn tuning_options(protocol: &str) -> &'static [&'static str] {
             "backs_off",
             "asks_again",
             "detects_loss",
+            "tolerates_delays",
         ],
-        "raft" => &["receipts", "early_answers", "short_waits", "catch_up_first", "backs_off", "detects_loss"],
+        "raft" => &[
+            "receipts",
+            "early_answers",
+            "short_waits",
+            "catch_up_first",
+            "backs_off",
+            "detects_loss",
+            "tolerates_delays",
+        ],
         "kv-raft" => &[
             "receipts",
             "early_answers",
@@ -120,6 +136,7 @@ fn tuning_options(protocol: &str) -> &'static [&'static str] {
             "catch_up_first",
             "backs_off",
             "detects_loss",
+            "tolerates_delays",
         ],
         "kv-basic" | "kv-fast" => &["short_waits", "shrinking"],
         "epaxos" | "kv-epaxos" => &["short_waits"],

@@ -34,6 +34,11 @@ pub struct Tuning {
     /// A node promptly retries a value, vote or snapshot part that a later one has overtaken, and backs off only while
     /// nothing arrives: see [`Outstanding`](crate::multi::Outstanding). In Raft, this applies only to snapshots.
     pub detects_loss: bool,
+    /// A node doesn't mistake a delayed message for a failure. A Raft follower keeps entries that have overtaken an
+    /// earlier one, and its leader retransmits only the missing ones. If heartbeats are queued behind a snapshot, a
+    /// Raft leader counts the acknowledged parts as signs of life, and a Multi-Paxos node keeps receiving the snapshot
+    /// even if the leader changes.
+    pub tolerates_delays: bool,
 }
 
 impl Tuning {
@@ -48,6 +53,7 @@ impl Tuning {
         backs_off: false,
         asks_again: false,
         detects_loss: false,
+        tolerates_delays: false,
     };
 
     /// The optimisations that a real node enables. Later versions may add more.
@@ -61,6 +67,7 @@ impl Tuning {
         backs_off: true,
         asks_again: true,
         detects_loss: true,
+        tolerates_delays: true,
     };
 
     /// Creates a tuning that enables the options with these [names](Self::names), ignoring unknown names.
@@ -79,7 +86,7 @@ impl Tuning {
     }
 
     /// The name of each option, paired with a mutable reference to its flag.
-    const fn options_mut(&mut self) -> [(&'static str, &mut bool); 9] {
+    const fn options_mut(&mut self) -> [(&'static str, &mut bool); 10] {
         let Self {
             receipts,
             early_answers,
@@ -90,6 +97,7 @@ impl Tuning {
             backs_off,
             asks_again,
             detects_loss,
+            tolerates_delays,
         } = self;
 
         [
@@ -102,6 +110,7 @@ impl Tuning {
             ("backs_off", backs_off),
             ("asks_again", asks_again),
             ("detects_loss", detects_loss),
+            ("tolerates_delays", tolerates_delays),
         ]
     }
 }

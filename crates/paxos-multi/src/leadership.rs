@@ -158,7 +158,7 @@ impl<V: Value> Replica<V> {
         // Learn the slots that the heartbeat reports as chosen, and fetch any values that are still missing.
         self.learn(out, |learner, out| learner.receive(from, message, out));
         if is_new_leader {
-            self.learner.fetch(NodeSet::only(from), out); // the node we asked before may have stopped
+            self.fetch_after_election(NodeSet::only(from), out);
         } else {
             self.learner.fetch_again(NodeSet::only(from), out);
         }

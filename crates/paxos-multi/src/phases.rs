@@ -104,7 +104,7 @@ impl<V: Value> Replica<V> {
         // A promise omits the votes in slots that its sender has learned, so the leader has to fetch those values.
         self.learner.note_chosen_below(self.proposer.known_chosen());
         let target = self.next_fetch_target();
-        self.learner.fetch(target, out);
+        self.fetch_after_election(target, out);
 
         self.send_heartbeat(self.others(), out);
         self.close_slots(self.learner.learned(), out); // if no slot is open, the leader can serve immediately

@@ -21,6 +21,7 @@ impl<V: Value> Tunable for Replica<V> {
 
         self.with_receipts(tuning.receipts)
             .with_loss_detection(tuning.detects_loss)
+            .with_delay_tolerance(tuning.tolerates_delays)
             .with_overlapping_reads(tuning.short_waits)
     }
 }
@@ -45,6 +46,7 @@ impl<V: Value> Replica<V> {
         tuning.backs_off = self.handover.backs_off();
         tuning.asks_again = self.long_election.is_enabled();
         tuning.detects_loss = self.detects_loss();
+        tuning.tolerates_delays = self.tolerates_delays();
         tuning
     }
 }

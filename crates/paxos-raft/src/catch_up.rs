@@ -123,6 +123,7 @@ impl<V: Value> Replica<V> {
         // Keep this snapshot for as long as the transfer continues.
         self.log.read_snapshot(upto);
         self.current_gaps().on_received(from, upto, received_bytes);
+        self.notify_part_acknowledged(from);
 
         if self.leader_state_mut().is_some_and(|leader| leader.record_snapshot_ack(from, upto, received_bytes)) {
             self.replicate_to(from, out);

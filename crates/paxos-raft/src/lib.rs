@@ -64,6 +64,7 @@
 //! | `replica/retransmission.rs` | not retransmitting entries that are still queued on a saturated link: [`Replica::with_receipts`] |
 //! | `replica/snapshot_origin.rs` | keeping the parts of two snapshots from being mixed: [`Replica::with_equal_snapshots`] |
 //! | `replica/snapshot_gaps.rs` | retransmitting only the lost parts of a snapshot: [`Tuning::detects_loss`] |
+//! | `replica/delays.rs` | tolerating reordered entries and delayed heartbeats: [`Tuning::tolerates_delays`] |
 //! | `replica/early_replies.rs` | replying to heartbeats while the disk syncs: [`Replica::with_early_answers`] |
 //! | `batching.rs` | batching commands that arrive together into one message and one record |
 //! | `transfer.rs` | leadership transfer |

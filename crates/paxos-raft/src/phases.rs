@@ -13,7 +13,8 @@
 //! message's `chosen` field is the leader's commit index: all slots below it are committed.
 //!
 //! A few calls lead to extensions, and you can skip them. In the protocol from the paper, every `may_…` returns true,
-//! every `notify_…` does nothing, all nodes are `voters`, and followers reply only to the leader.
+//! every `try_…` returns false, every `notify_…` does nothing, all nodes are `voters`, and followers reply only to the
+//! leader.
 
 use paxos_messages::{
     Phase, Slot,
@@ -50,6 +51,7 @@ impl<V: Value> Replica<V> {
         self.voted = Some(self.id);
         self.role = Role::Candidate(NodeSet::EMPTY);
         out.persist(Record::Voted(term, self.id));
+        self.notify_new_term();
 
         if !self.other_voters().is_empty() {
             out.send_after_sync(self.other_voters(), Message::RequestVote { term, last: self.log.last() });
@@ -129,6 +131,7 @@ impl<V: Value> Replica<V> {
         self.term = term;
         self.voted = None;
         out.persist(Record::Term(term));
+        self.notify_new_term();
         self.step_down(out);
     }
 
@@ -316,9 +319,11 @@ impl<V: Value> Replica<V> {
         round: u64,
         out: &mut Effects<V>,
     ) {
+        let possible_match = self.log.meet(hint);
+        let is_handled = self.try_fill_gap(from, possible_match, rejected_slot, out);
         let Role::Leader(leader) = &mut self.role else { return };
 
-        if leader.decrease_next_index(from, rejected_slot, self.log.meet(hint)) {
+        if !is_handled && leader.decrease_next_index(from, rejected_slot, possible_match) {
             self.replicate_to(from, out);
         }
 

@@ -167,6 +167,12 @@ impl LeaderState {
         should_back_up
     }
 
+    /// The slots that were sent to `node` but aren't acknowledged yet, or `None` if the leader isn't pipelining to it.
+    pub(crate) fn pipelined_slots(&self, node: NodeId) -> Option<Range<Slot>> {
+        let follower = self.followers.get(&node)?;
+        (follower.state == ProgressState::Replicate).then_some(follower.matched..follower.next)
+    }
+
     /// Treats all entries that `node` hasn't acknowledged as lost.
     pub(crate) fn rewind(&mut self, node: NodeId) {
         if let Some(follower) = self.followers.get_mut(&node) {

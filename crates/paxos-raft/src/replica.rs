@@ -3,6 +3,7 @@
 
 // The extensions that keep state in a node.
 pub(crate) mod bookmark;
+pub(crate) mod delays;
 pub(crate) mod early_replies;
 pub(crate) mod leases;
 pub(crate) mod membership;
@@ -64,6 +65,8 @@ pub struct Replica<V> {
     pub(crate) handover: Handover,
     #[cfg_attr(feature = "serde", serde(skip))]
     pub(crate) snapshot_gaps: snapshot_gaps::SnapshotGaps,
+    #[cfg_attr(feature = "serde", serde(skip))]
+    pub(crate) delays: delays::Delays<V>,
 }
 
 /// A node's role in its current term (Figure 4).
@@ -108,6 +111,7 @@ impl<V: Value> Replica<V> {
             snapshot_origin: snapshot_origin::SnapshotOrigin::NONE,
             handover: Handover::new(false),
             snapshot_gaps: snapshot_gaps::SnapshotGaps::new(false),
+            delays: delays::Delays::new(false),
         }
     }
 
@@ -175,6 +179,7 @@ impl<V: Value> Replica<V> {
             Some(term) if term < self.term => return self.reject_stale_message(from, &message, out),
             Some(_) | None => {}
         }
+        self.keep_if_early(from, &message);
 
         match message {
             // The paper: `phases.rs`
@@ -253,6 +258,7 @@ impl<V: Value> Process for Replica<V> {
                 self.check_leader_completeness(&message);
                 if !self.try_reply_early(from, &message, out) {
                     self.handle_message(from, message, out);
+                    self.handle_early_messages(out);
                 }
             }
             Event::Receive { .. } => {}

@@ -6,13 +6,17 @@ use paxos_messages::{Tunable, Tuning};
 use paxos_process::{NodeId, Value};
 use paxos_quorums::Quorums;
 
-use crate::{Options, Replica, replica::snapshot_gaps::SnapshotGaps};
+use crate::{
+    Options, Replica,
+    replica::{delays::Delays, snapshot_gaps::SnapshotGaps},
+};
 
 impl<V: Value> Tunable for Replica<V> {
     /// Applies the options that concern Raft, and ignores the others.
     fn tuned(mut self, tuning: Tuning) -> Self {
         self.handover = Handover::new(tuning.catch_up_first).backing_off(tuning.backs_off);
         self.snapshot_gaps = SnapshotGaps::new(tuning.detects_loss);
+        self.delays = Delays::new(tuning.tolerates_delays);
 
         self.with_receipts(tuning.receipts)
             .with_early_answers(tuning.early_answers)

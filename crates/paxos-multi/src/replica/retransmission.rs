@@ -29,6 +29,8 @@ pub(crate) struct InFlight {
     detects_loss: bool,
     /// With loss detection, this replaces `page_ends`: for each node, the replies to `Fetch` that have no receipt yet.
     replies: BTreeMap<NodeId, Vec<FetchReply>>,
+    /// See [`Tuning::tolerates_delays`](paxos_messages::Tuning::tolerates_delays).
+    tolerates_delays: bool,
 }
 
 /// A range of slots, or of a snapshot's bytes, that a leader has sent.
@@ -51,6 +53,7 @@ impl InFlight {
         page_ends: BTreeMap::new(),
         detects_loss: false,
         replies: BTreeMap::new(),
+        tolerates_delays: false,
     };
 }
 
@@ -77,6 +80,29 @@ impl<V: Value> Replica<V> {
 
     pub(crate) const fn detects_loss(&self) -> bool {
         self.in_flight.detects_loss
+    }
+
+    pub(crate) const fn with_delay_tolerance(mut self, is_enabled: bool) -> Self {
+        self.in_flight.tolerates_delays = is_enabled;
+        self
+    }
+
+    pub(crate) const fn tolerates_delays(&self) -> bool {
+        self.in_flight.tolerates_delays
+    }
+
+    /// Fetches the missing values from `source` after a leader change, since the previous source may have stopped.
+    ///
+    /// If switching would discard part of a snapshot, the node switches only once the previous source is silent. On a
+    /// slow link, the parts delay the heartbeats enough to cause one election after another, so a transfer that started
+    /// over with each leader would never finish.
+    pub(crate) fn fetch_after_election(&mut self, source: NodeSet, out: &mut Effects<V>) {
+        let (_, snapshot_bytes) = self.learner.progress();
+        if self.tolerates_delays() && snapshot_bytes > 0 && !self.learner.has_equal_snapshots() {
+            self.learner.fetch_again(source, out);
+        } else {
+            self.learner.fetch(source, out);
+        }
     }
 
     /// Whether this leader is waiting only for votes on one of its own proposals, in which case retransmitting the

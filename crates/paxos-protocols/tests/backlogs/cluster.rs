@@ -91,6 +91,8 @@ pub(crate) struct Machine<P: LogReplica> {
     pub(crate) snapshot: Option<Bytes>,
     /// The number of commands that the node has rejected.
     pub(crate) rejection_count: u64,
+    /// Whether the node has announced that it leads and accepts commands.
+    pub(crate) is_serving: bool,
 }
 
 impl<P: LogReplica> Io<P> for Machine<P> {
@@ -154,6 +156,7 @@ impl<P: LogReplica> Cluster<P> {
             next_slot: Slot(0),
             snapshot: None,
             rejection_count: 0,
+            is_serving: false,
         };
         let mut cluster = Self {
             now: 0,
@@ -184,6 +187,7 @@ impl<P: LogReplica> Cluster<P> {
         let machine = self.machines.get_mut(&id).unwrap();
         machine.last_command = 0;
         machine.next_slot = Slot(0);
+        machine.is_serving = false;
 
         let replica = P::create(id, self.quorums, self.window, machine.tuning);
         self.running.insert(id, Driver::new(id, replica, machine.records.clone()));
@@ -282,6 +286,8 @@ impl<P: LogReplica> Cluster<P> {
                     machine.snapshot = Some(state);
                 }
                 Output::Refused { .. } => machine.rejection_count += 1,
+                Output::Leads { .. } => machine.is_serving = true,
+                Output::Follows { .. } => machine.is_serving = false,
                 _ => {}
             }
         }

@@ -10,6 +10,7 @@ use std::{env, fmt::Write, fs, path::Path};
 use paxos_protocols::{
     messages::{Bytes, Slot, Tuning, multi::PART, multi::Request},
     multi::Options,
+    process::NodeId,
 };
 
 use crate::cluster::{Cluster, Link, LogReplica, MultiPaxos, N1, N3, Raft};
@@ -57,39 +58,30 @@ struct Workload {
     sequential_messages: u64,
     /// The number of additional sequential messages allowed on a lossy link.
     extra_messages_if_lossy: u64,
+    /// The time limit is multiplied by this factor on a lossy link that has capacity to spare.
+    time_factor_if_lossy: u64,
     run: fn(&Trial) -> Cost,
 }
 
-const WORKLOADS: [Workload; 6] = [
-    Workload {
-        name: "catch-up",
-        sequential_messages: MISSED_COMMANDS,
-        extra_messages_if_lossy: 0,
-        run: measure_catch_up,
-    },
-    Workload {
-        name: "snapshot",
-        sequential_messages: SNAPSHOT_PARTS,
-        extra_messages_if_lossy: 0,
-        run: measure_snapshot::<MultiPaxos>,
-    },
-    Workload {
-        name: "Raft snapshot",
-        sequential_messages: SNAPSHOT_PARTS,
-        extra_messages_if_lossy: 0,
-        run: measure_snapshot::<Raft>,
-    },
-    Workload { name: "election", sequential_messages: 2 * WINDOW, extra_messages_if_lossy: 0, run: measure_election },
-    Workload { name: "load", sequential_messages: LOAD_COMMANDS, extra_messages_if_lossy: 0, run: measure_load },
+const fn workload(name: &'static str, sequential_messages: u64, run: fn(&Trial) -> Cost) -> Workload {
+    Workload { name, sequential_messages, extra_messages_if_lossy: 0, time_factor_if_lossy: 1, run }
+}
+
+const WORKLOADS: [Workload; 10] = [
+    workload("catch-up", MISSED_COMMANDS, measure_catch_up::<MultiPaxos>),
+    // A Raft leader sends at most one window beyond a gap, so it has to pause until the gap is repaired.
+    Workload { time_factor_if_lossy: 3, ..workload("Raft catch-up", MISSED_COMMANDS, measure_catch_up::<Raft>) },
+    workload("snapshot", SNAPSHOT_PARTS, measure_snapshot::<MultiPaxos>),
+    workload("Raft snapshot", SNAPSHOT_PARTS, measure_snapshot::<Raft>),
+    workload("quorum snapshot", SNAPSHOT_PARTS, measure_quorum_snapshot::<MultiPaxos>),
+    workload("Raft quorum snapshot", SNAPSHOT_PARTS, measure_quorum_snapshot::<Raft>),
+    workload("election", 2 * WINDOW, measure_election),
+    workload("load", LOAD_COMMANDS, measure_load::<MultiPaxos>),
+    workload("Raft load", LOAD_COMMANDS, measure_load::<Raft>),
     // The three windows are the old leader's queue, the promises and the new leader's proposals. The load saturates a
     // slow link, so a follower that misses a message falls several more windows behind. The election must report and
     // re-propose all of those slots.
-    Workload {
-        name: "failover",
-        sequential_messages: 3 * WINDOW,
-        extra_messages_if_lossy: 8 * WINDOW,
-        run: measure_failover,
-    },
+    Workload { extra_messages_if_lossy: 8 * WINDOW, ..workload("failover", 3 * WINDOW, measure_failover) },
 ];
 
 const SEED_COUNT: u64 = 3;
@@ -149,8 +141,8 @@ fn has_n3_caught_up<P: LogReplica>(cluster: &mut Cluster<P>) -> bool {
 }
 
 /// Measures a follower fetching the many commands that it missed.
-fn measure_catch_up(trial: &Trial) -> Cost {
-    let mut cluster = trial.new_cluster::<MultiPaxos>();
+fn measure_catch_up<P: LogReplica>(trial: &Trial) -> Cost {
+    let mut cluster = trial.new_cluster::<P>();
     cluster.leave_n3_behind(MISSED_COMMANDS);
     cluster.start(N3);
     trial.measure(&mut cluster, has_n3_caught_up)
@@ -158,6 +150,28 @@ fn measure_catch_up(trial: &Trial) -> Cost {
 
 /// Measures a follower fetching a snapshot.
 fn measure_snapshot<P: LogReplica>(trial: &Trial) -> Cost {
+    trial.measure(&mut cluster_in_which_n3_needs_a_snapshot::<P>(trial), has_n3_caught_up)
+}
+
+/// Measures a failover after which every quorum includes a follower that needs a snapshot. The time runs until that
+/// follower has delivered a new command.
+fn measure_quorum_snapshot<P: LogReplica>(trial: &Trial) -> Cost {
+    const NEW_COMMAND: u64 = 1_000;
+
+    let mut cluster = cluster_in_which_n3_needs_a_snapshot::<P>(trial);
+    cluster.running.retain(|id, _| ![N1, NodeId(5)].contains(id));
+
+    let mut submitted_at = None;
+    trial.measure(&mut cluster, |cluster| {
+        let is_due = submitted_at.is_none_or(|time| cluster.now >= time + 1_000);
+        if is_due && submit_to_leader(cluster, NEW_COMMAND) {
+            submitted_at = Some(cluster.now);
+        }
+        cluster.machines[&N3].last_command == NEW_COMMAND
+    })
+}
+
+fn cluster_in_which_n3_needs_a_snapshot<P: LogReplica>(trial: &Trial) -> Cluster<P> {
     let mut cluster = trial.new_cluster::<P>();
     cluster.leave_n3_behind(100);
     let state = Bytes::from(vec![0; SNAPSHOT_PARTS as usize * PART]);
@@ -166,7 +180,7 @@ fn measure_snapshot<P: LogReplica>(trial: &Trial) -> Cost {
     }
 
     cluster.start(N3);
-    trial.measure(&mut cluster, has_n3_caught_up)
+    cluster
 }
 
 /// Measures a new leader being elected and completing the full window of slots that the crashed leader left open.
@@ -178,8 +192,8 @@ fn measure_election(trial: &Trial) -> Cost {
 
 /// Measures normal operation. Clients submit 100 commands per second and retry rejected ones, until every node has
 /// delivered them all.
-fn measure_load(trial: &Trial) -> Cost {
-    let mut cluster = trial.new_cluster::<MultiPaxos>();
+fn measure_load<P: LogReplica>(trial: &Trial) -> Cost {
+    let mut cluster = trial.new_cluster::<P>();
     let start = cluster.now;
     let mut attempts = 0;
 
@@ -219,9 +233,9 @@ fn measure_failover(trial: &Trial) -> Cost {
 }
 
 /// Submits a command to the leader. Returns false if no leader is ready to serve.
-fn submit_to_leader(cluster: &mut Cluster<MultiPaxos>, command: u64) -> bool {
-    let Some(leader) = cluster.running.values_mut().find(|node| node.process().serves()) else { return false };
-    leader.request(Request::Propose(command));
+fn submit_to_leader<P: LogReplica>(cluster: &mut Cluster<P>, command: u64) -> bool {
+    let Some(&leader) = cluster.running.keys().find(|id| cluster.machines[id].is_serving) else { return false };
+    cluster.request(leader, Request::Propose(command));
     true
 }
 
@@ -252,7 +266,10 @@ fn measure_cell(
         let extra_messages = if profile.link.loss_percent > 0 { workload.extra_messages_if_lossy } else { 0 };
         let queueing_time = (workload.sequential_messages + extra_messages) * profile.link.transmit_time;
         let ideal_time = baseline.time_ms + queueing_time;
-        let time_limit = (profile.time_factor * ideal_time as f64) as u64 + profile.slack_ms;
+        let mut time_limit = (profile.time_factor * ideal_time as f64) as u64 + profile.slack_ms;
+        if profile.link.loss_percent > 0 && profile.link.transmit_time == 0 {
+            time_limit *= workload.time_factor_if_lossy;
+        }
 
         let Cost { time_ms, traffic } = worst_cost(workload, node_count, profile.link, time_limit);
         let traffic_ratio = traffic as f64 / baseline.traffic as f64;
@@ -295,6 +312,29 @@ fn time_and_traffic_stay_within_limits_on_every_link() {
 
     assert!(failures.is_empty(), "{failures:#?}\n{table}");
     compare_with_book(&table);
+}
+
+/// Clients offer 300 commands per second for 10 s. The links have room for 1,000 per second, so a leader that responds
+/// to reordering with many retransmissions saturates them.
+fn assert_keeps_up_despite_reordering<P: LogReplica>() {
+    for seed in 0..SEED_COUNT {
+        let mut cluster = Cluster::<P>::new(WINDOW, seed);
+        cluster.link = Link { jitter: 5, transmit_time: 1, ..PERFECT };
+        for interval in [3, 3, 4].into_iter().cycle().take(3_000) {
+            submit_to_leader(&mut cluster, 1);
+            cluster.run_for(interval);
+        }
+
+        let delivered = cluster.machines[&N3].next_slot.0;
+        let copies = cluster.large_message_count as f64 / (2 * delivered) as f64;
+        assert!(delivered >= 2_900 && copies <= 1.2, "seed {seed}: {delivered} commands, {copies:.2} copies of each");
+    }
+}
+
+#[test]
+fn reordering_does_not_reduce_throughput() {
+    assert_keeps_up_despite_reordering::<MultiPaxos>();
+    assert_keeps_up_despite_reordering::<Raft>();
 }
 
 /// Checks that the book contains `table`, or updates the book if `UPDATE_GOLDEN` is set.

@@ -73,6 +73,7 @@ fn rolling_upgrade_tunings() -> [[Tuning; 3]; 2] {
     let upgraded = Tuning::SHIPPED;
     let mut outdated = upgraded;
     outdated.detects_loss = false;
+    outdated.tolerates_delays = false;
     [[upgraded, outdated, outdated], [outdated, upgraded, upgraded]]
 }
 
@@ -100,13 +101,19 @@ fn nodes_with_and_without_loss_detection_resume_each_others_transfers() {
             break_connections(&mut raft_cluster, outage_delay);
             await_snapshot(&mut raft_cluster, 3_000, &format!("Raft, seed {seed}"));
 
-            let mut log_cluster = Cluster::<MultiPaxos>::with_tunings(&tunings, WINDOW, seed);
-            log_cluster.leave_n3_behind(500);
-            log_cluster.start(N3);
-            break_connections(&mut log_cluster, outage_delay);
-            log_cluster.run_until(3_000, &format!("log, seed {seed}"), |cluster| {
-                cluster.machines[&N3].next_slot >= cluster.machines[&N1].next_slot
-            });
+            assert_log_transfer_resumes::<MultiPaxos>(tunings, seed, outage_delay);
+            assert_log_transfer_resumes::<Raft>(tunings, seed, outage_delay);
         }
     }
+}
+
+fn assert_log_transfer_resumes<P: LogReplica>(tunings: [Tuning; 3], seed: u64, outage_delay: u64) {
+    let mut cluster = Cluster::<P>::with_tunings(&tunings, WINDOW, seed);
+    cluster.leave_n3_behind(500);
+    cluster.start(N3);
+
+    break_connections(&mut cluster, outage_delay);
+    cluster.run_until(3_000, &format!("log, seed {seed}"), |cluster| {
+        cluster.machines[&N3].next_slot >= cluster.machines[&N1].next_slot
+    });
 }

@@ -21,15 +21,23 @@ impl<V: Value> Replica<V> {
 
     /// Returns the followers whose messages must be retransmitted, or `None` if this node isn't the leader. Call this
     /// at each heartbeat. With receipts, a follower's retransmission timeout is paused while its receipt is missing.
-    /// Individual lost parts of a snapshot are retransmitted right here.
+    /// Individual lost entries and parts of a snapshot are retransmitted right here.
     pub(crate) fn detect_lost_messages(&mut self, out: &mut Effects<V>) -> Option<NodeSet> {
         let missing_receipts = self.receipts.missing();
         let snapshot_receivers = self.snapshot_receivers();
+        let entry_receivers = self.entry_receivers();
         let leader = self.leader_state_mut()?;
         let awaited_followers = leader.awaited_followers();
-        let mut overdue_followers = leader.rewind_overdue(missing_receipts.union(snapshot_receivers));
+        let mut overdue_followers =
+            leader.rewind_overdue(missing_receipts.union(snapshot_receivers).union(entry_receivers));
 
-        // Snapshot transfers with loss detection track each part, and are rewound only if that isn't enough.
+        // These followers' entries or parts are tracked individually, and are rewound only if that isn't enough.
+        for node in entry_receivers.difference(missing_receipts).iter() {
+            if !self.retransmit_lost_entries(node, out) {
+                self.leader_state_mut()?.rewind(node);
+                overdue_followers.insert(node);
+            }
+        }
         for node in snapshot_receivers.difference(missing_receipts).iter() {
             if !self.retransmit_lost_parts(node, out) {
                 self.leader_state_mut()?.rewind_snapshot(node);
