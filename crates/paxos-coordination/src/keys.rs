@@ -288,6 +288,8 @@ impl Eq for KeyIndex {}
 
 impl Hash for KeyIndex {
     fn hash<H: Hasher>(&self, state: &mut H) {
+        // The entries come from `chunks` and determine `live_count`.
+        let Self { chunks: _, live_count: _ } = self;
         state.write_usize(self.iter_from(&[]).count());
         for entry in self.iter_from(&[]) {
             entry.hash(state);

@@ -98,5 +98,7 @@ impl Ord for AfterSlot {
 }
 
 impl Hash for AfterSlot {
-    fn hash<H: Hasher>(&self, _: &mut H) {}
+    fn hash<H: Hasher>(&self, _: &mut H) {
+        let Self { callback: _, witnesses: _ } = self;
+    }
 }

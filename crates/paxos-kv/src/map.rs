@@ -335,7 +335,9 @@ impl<K: Ord, V: Ord> Ord for Map<K, V> {
 
 impl<K: Hash, V: Hash> Hash for Map<K, V> {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        state.write_usize(self.len);
+        // The entries come from `chunks`. How they are divided and shared doesn't matter.
+        let Self { chunks: _, len, last_chunk_origin: _, first_chunk_origin: _ } = self;
+        state.write_usize(*len);
         for entry in self {
             entry.hash(state);
         }

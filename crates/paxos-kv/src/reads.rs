@@ -82,13 +82,15 @@ impl PendingReads {
 /// hashes that earlier model checker searches have saved valid.
 impl Hash for PendingReads {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        self.last_id.hash(state);
-        if self.may_overlap {
-            self.confirming.hash(state);
+        let Self { may_overlap, last_id, confirming, next_group, total_cost } = self;
+
+        last_id.hash(state);
+        if *may_overlap {
+            confirming.hash(state);
         } else {
-            self.confirming.front().map_or(&[][..], |(_, reads)| reads).hash(state);
+            confirming.front().map_or(&[][..], |(_, reads)| reads).hash(state);
         }
-        (&self.next_group, self.total_cost).hash(state);
+        (next_group, total_cost).hash(state);
     }
 }
 

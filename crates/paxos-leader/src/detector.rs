@@ -67,7 +67,9 @@ struct ProbesAtStart(bool);
 
 /// Adds nothing to the hash, so that the state hashes in saved model-checker searches stay valid.
 impl Hash for ProbesAtStart {
-    fn hash<H: Hasher>(&self, _: &mut H) {}
+    fn hash<H: Hasher>(&self, _: &mut H) {
+        let Self(_) = self;
+    }
 }
 
 impl Detector {

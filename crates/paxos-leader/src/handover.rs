@@ -157,8 +157,9 @@ impl Handover {
 /// searches stay valid.
 impl Hash for Handover {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        if !self.rounds.is_empty() || !self.backoffs.is_empty() {
-            (&self.rounds, &self.backoffs).hash(state);
+        let Self { is_enabled: _, backs_off: _, rounds, backoffs } = self;
+        if !rounds.is_empty() || !backoffs.is_empty() {
+            (rounds, backoffs).hash(state);
         }
     }
 }

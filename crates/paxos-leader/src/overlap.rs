@@ -66,7 +66,8 @@ impl OverlappingReads {
 /// valid.
 impl Hash for OverlappingReads {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        if let Some(pending) = &self.0 {
+        let Self(pending) = self;
+        if let Some(pending) = pending {
             pending.hash(state);
         }
     }

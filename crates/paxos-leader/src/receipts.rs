@@ -59,7 +59,8 @@ impl Receipts {
 /// valid.
 impl Hash for Receipts {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        if let Some(awaited_rounds) = &self.0 {
+        let Self(awaited_rounds) = self;
+        if let Some(awaited_rounds) = awaited_rounds {
             awaited_rounds.hash(state);
         }
     }

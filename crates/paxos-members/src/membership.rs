@@ -86,7 +86,9 @@ impl<F> Ord for Function<F> {
 }
 
 impl<F> Hash for Function<F> {
-    fn hash<H: Hasher>(&self, _: &mut H) {}
+    fn hash<H: Hasher>(&self, _: &mut H) {
+        let Self(_) = self;
+    }
 }
 
 impl<F> fmt::Debug for Function<F> {

@@ -96,6 +96,7 @@ impl Ord for Bytes {
 /// Hashes the bytes, not their address.
 impl Hash for Bytes {
     fn hash<H: Hasher>(&self, state: &mut H) {
+        let Self(_) = self;
         self.as_slice().hash(state);
     }
 }

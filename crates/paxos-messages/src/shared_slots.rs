@@ -215,6 +215,7 @@ impl<T: Ord> Ord for SharedSlots<T> {
 /// Hashes the values regardless of how they are grouped into chunks, so that equal maps have equal hashes.
 impl<T: Hash> Hash for SharedSlots<T> {
     fn hash<H: Hasher>(&self, state: &mut H) {
+        let Self { chunks: _ } = self;
         for entry in self.iter() {
             entry.hash(state);
         }

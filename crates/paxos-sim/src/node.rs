@@ -64,24 +64,31 @@ pub(crate) type HeldMessageOf<P> = HeldMessage<<P as Process>::Message, <P as Ob
 
 impl<P: Observed + Hash> Hash for Node<P> {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        (
-            self.id,
-            self.is_up,
-            self.unreachable_from,
-            &self.process,
-            &self.disk,
-            &self.unsynced,
-            &self.held_messages,
-            &self.timers,
-        )
-            .hash(state);
+        let Self {
+            id,
+            is_up,
+            process,
+            disk,
+            unsynced,
+            held_messages,
+            sync_in_progress,
+            timers,
+            unreachable_from,
+            held_requests,
+            disk_copy,
+            blank_process: _,
+            delivered: _,
+            fingerprint: _,
+        } = self;
+
+        (id, is_up, unreachable_from, process, disk, unsynced, held_messages, timers).hash(state);
 
         // The model checker never sets the remaining fields. Hashing them only when they are set keeps its fingerprints
         // independent of them.
-        if !self.held_requests.is_empty() || self.disk_copy.is_some() {
-            (&self.held_requests, &self.disk_copy).hash(state);
+        if !held_requests.is_empty() || disk_copy.is_some() {
+            (held_requests, disk_copy).hash(state);
         }
-        if let Some(coverage) = &self.sync_in_progress {
+        if let Some(coverage) = sync_in_progress {
             coverage.hash(state);
         }
     }

@@ -375,10 +375,13 @@ impl<P: Observed + Clone + Hash> World<P> {
     #[must_use]
     #[inline(never)]
     pub fn fingerprint(&self) -> u64 {
+        // The setting never changes, and `network_fingerprint` stands for the network.
+        let Self { setting: _, nodes, network: _, history, spent, network_fingerprint, unchecked_slots: _ } = self;
+
         // A choice changes only one node, so the other nodes' cached fingerprints are still valid.
         let nodes_fingerprint =
-            self.nodes.iter().fold(0u64, |sum, node| sum.wrapping_add(node.fingerprint.get_or_compute(&**node)));
-        fingerprint(&(nodes_fingerprint, self.network_fingerprint, &*self.history, self.spent))
+            nodes.iter().fold(0u64, |sum, node| sum.wrapping_add(node.fingerprint.get_or_compute(&**node)));
+        fingerprint(&(nodes_fingerprint, network_fingerprint, &**history, spent))
     }
 }
 

@@ -265,7 +265,8 @@ impl Eq for OwnLogStore {}
 
 impl Hash for OwnLogStore {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        self.store.replica().records.len().hash(state);
+        let Self { store, was_started: _ } = self;
+        store.replica().records.len().hash(state);
     }
 }
 

@@ -213,7 +213,8 @@ impl Eq for State {}
 
 impl Hash for State {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        self.history_hash.hash(hasher);
+        let Self { value: _, history_hash } = self;
+        history_hash.hash(hasher);
     }
 }
 

@@ -78,7 +78,9 @@ impl<T> PartialEq for Constant<T> {
 impl<T> Eq for Constant<T> {}
 
 impl<T> Hash for Constant<T> {
-    fn hash<H: Hasher>(&self, _: &mut H) {}
+    fn hash<H: Hasher>(&self, _: &mut H) {
+        let Self(_) = self;
+    }
 }
 
 impl<T> fmt::Debug for Constant<T> {

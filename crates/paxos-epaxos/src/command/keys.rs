@@ -33,7 +33,9 @@ struct Totals([u64; 2]);
 /// Hashes nothing. The totals are derived from the cells, and the state hashes in saved model-checker searches don't
 /// include them.
 impl Hash for Totals {
-    fn hash<H: Hasher>(&self, _: &mut H) {}
+    fn hash<H: Hasher>(&self, _: &mut H) {
+        let Self(_) = self;
+    }
 }
 
 /// Everything that a node stores for one key.

@@ -72,9 +72,11 @@ pub(crate) struct CatchUp {
 /// searches stay valid.
 impl Hash for CatchUp {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        (&self.committed_by_peer, self.last_fetch, self.backoff).hash(state);
-        if self.resets_backoff {
-            (&self.requested_ids, self.received_bytes).hash(state);
+        let Self { committed_by_peer, last_fetch, backoff, resets_backoff, requested_ids, received_bytes } = self;
+
+        (committed_by_peer, last_fetch, backoff).hash(state);
+        if *resets_backoff {
+            (requested_ids, received_bytes).hash(state);
         }
     }
 }

@@ -45,8 +45,9 @@ impl ShrinkTracker {
 /// valid.
 impl Hash for ShrinkTracker {
     fn hash<H: Hasher>(&self, state: &mut H) {
+        let Self { peak_bytes, is_snapshot_urgent, times_shrunk } = self;
         if *self != Self::INITIAL {
-            (self.peak_bytes, self.is_snapshot_urgent, self.times_shrunk).hash(state);
+            (peak_bytes, is_snapshot_urgent, times_shrunk).hash(state);
         }
     }
 }

@@ -14,7 +14,9 @@ pub(super) struct UnhashedTuning(pub(super) Tuning);
 
 /// Hashes nothing, which keeps the state hashes that earlier model checker searches have saved valid.
 impl Hash for UnhashedTuning {
-    fn hash<H: Hasher>(&self, _: &mut H) {}
+    fn hash<H: Hasher>(&self, _: &mut H) {
+        let Self(_) = self;
+    }
 }
 
 /// Applies the tuning to both the service and its replica.

@@ -34,5 +34,7 @@ impl<V: Value> Learner<V> {
 /// Hashes nothing. The peers never change, and the model checker's saved searches contain hashes of learners, which
 /// must stay valid.
 impl Hash for Peers {
-    fn hash<H: Hasher>(&self, _: &mut H) {}
+    fn hash<H: Hasher>(&self, _: &mut H) {
+        let Self(_) = self;
+    }
 }

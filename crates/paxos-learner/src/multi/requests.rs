@@ -240,9 +240,11 @@ impl Layout {
 /// stay valid.
 impl Hash for Requests {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        if *self != Self::new(self.is_enabled) {
-            (self.source, self.lagging_leader, self.layout, self.next_item, &self.outstanding, &self.early_parts)
-                .hash(state);
+        // `unsent` is empty between steps.
+        let Self { is_enabled, source, lagging_leader, layout, next_item, outstanding, unsent: _, early_parts } = self;
+
+        if *self != Self::new(*is_enabled) {
+            (source, lagging_leader, layout, next_item, outstanding, early_parts).hash(state);
         }
     }
 }

@@ -106,8 +106,9 @@ pub(super) fn is_opening_part(part: &SnapshotPart) -> bool {
 /// searches stay valid.
 impl Hash for Transfers {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        if self.sender.is_some() || !self.started.is_empty() {
-            (self.sender, &self.started).hash(state);
+        let Self { snapshots_are_equal: _, sender, started } = self;
+        if sender.is_some() || !started.is_empty() {
+            (sender, started).hash(state);
         }
     }
 }

@@ -196,9 +196,21 @@ const MAX_BLIND_RETRIES: usize = 32;
 /// valid.
 impl Hash for Outstanding {
     fn hash<H: Hasher>(&self, state: &mut H) {
+        let Self {
+            items,
+            due,
+            sent_end,
+            arrived_end,
+            arrived_end_at_last_tick,
+            round_trip_ticks,
+            has_heard_since_tick,
+            second_item_at_timeout,
+            backoff,
+        } = self;
+
         if *self != Self::new() {
-            (&self.items, &self.due, self.sent_end, self.arrived_end, self.arrived_end_at_last_tick).hash(state);
-            (self.round_trip_ticks, self.has_heard_since_tick, self.second_item_at_timeout, self.backoff).hash(state);
+            (items, due, sent_end, arrived_end, arrived_end_at_last_tick).hash(state);
+            (round_trip_ticks, has_heard_since_tick, second_item_at_timeout, backoff).hash(state);
         }
     }
 }

@@ -206,8 +206,9 @@ impl<V: Value> Replica<V> {
 /// saved searches stay valid.
 impl Hash for LongElection {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        if !self.received_pages.is_empty() {
-            (&self.received_pages, &self.page_waits, self.stalled_intervals).hash(state);
+        let Self { is_enabled: _, received_pages, page_waits, stalled_intervals } = self;
+        if !received_pages.is_empty() {
+            (received_pages, page_waits, stalled_intervals).hash(state);
         }
     }
 }
@@ -215,9 +216,11 @@ impl Hash for LongElection {
 /// Omits the fields for loss detection while they are unused, for the same reason.
 impl Hash for PageWait {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        (self.elapsed, self.round_trip, self.retransmitted_at).hash(state);
-        if self.silence > 0 || self.timeout > 0 || self.is_idle {
-            (self.silence, self.timeout, self.is_idle).hash(state);
+        let Self { elapsed, round_trip, retransmitted_at, silence, timeout, is_idle } = self;
+
+        (elapsed, round_trip, retransmitted_at).hash(state);
+        if *silence > 0 || *timeout > 0 || *is_idle {
+            (silence, timeout, is_idle).hash(state);
         }
     }
 }

@@ -238,11 +238,13 @@ const MAX_TRACKED_REPLIES: usize = 256;
 /// stay valid.
 impl Hash for InFlight {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        if self.proposal_receipts.are_on() {
-            (&self.proposal_receipts, &self.page_receipts, &self.page_ends).hash(state);
+        let Self { proposal_receipts, page_receipts, page_ends, detects_loss: _, replies, tolerates_delays: _ } = self;
+
+        if proposal_receipts.are_on() {
+            (proposal_receipts, page_receipts, page_ends).hash(state);
         }
-        if !self.replies.is_empty() {
-            self.replies.hash(state);
+        if !replies.is_empty() {
+            replies.hash(state);
         }
     }
 }

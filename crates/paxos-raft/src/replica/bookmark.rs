@@ -53,7 +53,8 @@ impl<V: Value> Replica<V> {
 /// Hashes nothing if there is no bookmark, so that the replica hashes in the model checker's saved searches stay valid.
 impl Hash for Bookmark {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        if let Some(position) = self.0 {
+        let Self(position) = self;
+        if let Some(position) = position {
             position.hash(state);
         }
     }

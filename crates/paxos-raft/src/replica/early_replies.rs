@@ -85,8 +85,9 @@ impl<V: Value> Replica<V> {
 /// valid.
 impl Hash for EarlyReplies {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        if self.is_enabled {
-            self.durable.hash(state);
+        let Self { is_enabled, durable } = self;
+        if *is_enabled {
+            durable.hash(state);
         }
     }
 }

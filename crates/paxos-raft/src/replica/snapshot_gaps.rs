@@ -162,8 +162,9 @@ impl<V: Value> Replica<V> {
 /// searches stay valid.
 impl Hash for SnapshotGaps {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        if !self.transfers.is_empty() || !self.early_parts.is_empty() {
-            (self.term, &self.transfers, &self.early_parts).hash(state);
+        let Self { is_enabled: _, term, transfers, early_parts } = self;
+        if !transfers.is_empty() || !early_parts.is_empty() {
+            (term, transfers, early_parts).hash(state);
         }
     }
 }

@@ -28,7 +28,8 @@ impl SnapshotOrigin {
 /// saved searches stay valid.
 impl Hash for SnapshotOrigin {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        if let Some(term) = self.term {
+        let Self { are_snapshots_equal: _, term } = self;
+        if let Some(term) = term {
             term.hash(state);
         }
     }

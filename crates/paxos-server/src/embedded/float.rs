@@ -60,6 +60,7 @@ impl Eq for Float {}
 
 impl Hash for Float {
     fn hash<H: Hasher>(&self, state: &mut H) {
+        let Self(_) = self;
         self.canonical().to_bits().hash(state);
     }
 }

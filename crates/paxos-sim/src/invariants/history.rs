@@ -74,13 +74,28 @@ struct PendingRead {
 /// Hashes everything that can differ between two states of a run, except what is derived from the votes.
 impl<V> Hash for History<V> {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        let violators = |invariant: Invariant| invariant.violators(self);
-        (&self.valid_values, &self.proposals, &self.votes, &self.learned).hash(state);
-        (&self.promised, violators(Invariant::PromisesOnlyGrow), violators(Invariant::DurableBeforeVote)).hash(state);
-        (violators(Invariant::LogsArePrefixes), self.nodes_with_lost_disk).hash(state);
-        (&self.pending_reads, violators(Invariant::FreshReads)).hash(state);
-        if self.voters.slots_have_owners {
-            self.graph.hash(state);
+        let Self {
+            valid_values,
+            proposals,
+            votes,
+            learned,
+            graph,
+            voters,
+            promised,
+            pending_reads,
+            violators,
+            nodes_with_lost_disk,
+            gives_up_votes: _,
+            promises_each_slot: _,
+        } = self;
+
+        let violators = |invariant: Invariant| violators[invariant as usize];
+        (valid_values, proposals, votes, learned).hash(state);
+        (promised, violators(Invariant::PromisesOnlyGrow), violators(Invariant::DurableBeforeVote)).hash(state);
+        (violators(Invariant::LogsArePrefixes), nodes_with_lost_disk).hash(state);
+        (pending_reads, violators(Invariant::FreshReads)).hash(state);
+        if voters.slots_have_owners {
+            graph.hash(state);
         }
     }
 }

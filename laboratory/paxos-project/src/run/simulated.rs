@@ -29,7 +29,9 @@ impl Clone for SimulatedNode {
 
 /// The hash is needed only to compare worlds, which a timed run never does.
 impl Hash for SimulatedNode {
-    fn hash<H: Hasher>(&self, _: &mut H) {}
+    fn hash<H: Hasher>(&self, _: &mut H) {
+        let Self { adapter: _, is_placeholder: _ } = self;
+    }
 }
 
 impl Process for SimulatedNode {

@@ -78,6 +78,7 @@ impl<T> Deref for SortedSet<T> {
 
 impl<T> Hash for SortedSet<T> {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        self.fingerprint_sum.hash(state);
+        let Self { items: _, fingerprint_sum } = self;
+        fingerprint_sum.hash(state);
     }
 }
