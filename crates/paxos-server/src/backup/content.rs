@@ -117,6 +117,9 @@ pub(super) trait BackupRecord: Serialize + DeserializeOwned {
 
     /// The log with which each node of a restored cluster starts.
     fn initial_log(content: &Content) -> Vec<Self>;
+
+    /// Whether this record can be part of an [`initial_log`](Self::initial_log).
+    fn may_be_restored(&self) -> bool;
 }
 
 impl BackupRecord for MultiRecord {
@@ -150,6 +153,10 @@ impl BackupRecord for MultiRecord {
         let entries = content.entries_to_restore().map(|(slot, entry)| Self::Learned(slot, entry));
         content.snapshot_parts().map(Self::Snapshot).chain(entries).collect()
     }
+
+    fn may_be_restored(&self) -> bool {
+        matches!(self, Self::Snapshot(_) | Self::Learned(..))
+    }
 }
 
 impl BackupRecord for RaftRecord {
@@ -181,6 +188,10 @@ impl BackupRecord for RaftRecord {
         let entries = content.entries_to_restore().map(|(slot, entry)| Self::Appended(slot, term, entry));
         let parts = content.snapshot_parts().map(|part| Self::Snapshot(term, part));
         [Self::Term(term)].into_iter().chain(parts).chain(entries).collect()
+    }
+
+    fn may_be_restored(&self) -> bool {
+        matches!(self, Self::Term(Term(1)) | Self::Snapshot(Term(1), _) | Self::Appended(_, Term(1), _))
     }
 }
 

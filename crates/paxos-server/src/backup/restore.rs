@@ -10,11 +10,12 @@
 
 use std::{io, path::Path};
 
+use paxos_node::{Identity, Store, StoreError};
 use paxos_process::NodeId;
 use paxos_quorums::{Quorums, Rule};
 
 use super::{
-    content::{BackupRecord as _, MultiRecord, RaftRecord},
+    content::{BackupRecord, MultiRecord, RaftRecord},
     error::BackupError,
     file::Backup,
 };
@@ -114,5 +115,20 @@ impl Backup {
     fn check_safe_to_restore(&self) -> Result<(), BackupError> {
         let is_safe = self.is_prepared || self.summary().machine.as_deref() != Some(COORDINATION_MACHINE);
         if is_safe { Ok(()) } else { Err(BackupError::Coordination) }
+    }
+}
+
+/// Whether the log in `directory` is empty or contains only the kinds of record that a restore writes. If so, a restored
+/// node has never promised or voted.
+pub(crate) fn has_only_restored_records(directory: &Path, identity: Identity) -> Result<bool, StoreError> {
+    fn check<R: BackupRecord>(directory: &Path, identity: Identity) -> Result<bool, StoreError> {
+        let (_, records) = Store::<R>::open(directory, identity)?;
+        Ok(records.iter().all(R::may_be_restored))
+    }
+
+    if identity.protocol.starts_with(&protocol_id(Protocol::Raft, None)) {
+        check::<RaftRecord>(directory, identity)
+    } else {
+        check::<MultiRecord>(directory, identity)
     }
 }

@@ -14,7 +14,9 @@ use std::{
 };
 
 use anyhow::{Context, anyhow, bail};
-use paxos_node::{Key, Store, create_directory, free_addresses, private_file, sync_directory};
+use paxos_node::{
+    Identity, Key, KnownNodes, Store, StoreError, create_directory, free_addresses, private_file, sync_directory,
+};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Rule;
 
@@ -22,7 +24,7 @@ use super::{
     LocalCluster,
     local_cluster::{KEY_FILE, TEMP_DESCRIPTION_FILE},
 };
-use crate::Protocol;
+use crate::{Protocol, backup::has_only_restored_records};
 
 impl LocalCluster {
     /// Locks `directory` so that no other program can run the cluster in it. Call this before creating or running a
@@ -62,8 +64,8 @@ impl LocalCluster {
     /// Creates a cluster of `node_count` nodes in `directory`, each with a new data directory. The nodes use
     /// consecutive ports starting at `port`, or any free ports if it is `None`. All nodes are founding members.
     ///
-    /// If an earlier program was killed while creating a cluster here, its files are removed first. This is safe
-    /// because an incomplete cluster is never run, so its nodes have never voted.
+    /// If an earlier program was killed while creating a cluster here, its files are removed first, provided that its
+    /// nodes' logs show that they have never promised or voted.
     ///
     /// # Errors
     ///
@@ -105,6 +107,12 @@ impl LocalCluster {
         port: Option<u16>,
         restore_node: Option<CreateNode<'_>>,
     ) -> anyhow::Result<Self> {
+        if Self::exists(directory) {
+            bail!(
+                "{} already contains a cluster\nhelp: open that cluster, or use another directory",
+                directory.display()
+            );
+        }
         check_directory(directory)?;
         if restore_node.is_none()
             && fs::read_to_string(directory.join(MARKER_FILE)).is_ok_and(|text| text == RESTORING_MARKER_TEXT)
@@ -245,7 +253,7 @@ fn write_marker(directory: &Path, text: &str) -> io::Result<()> {
 }
 
 /// Removes the marker from a complete cluster, if it is still there. If the marker stayed and `cluster.toml` were later
-/// moved away, the next start would mistake the cluster for an incomplete one and delete its nodes' data.
+/// moved away, the next start would mistake the cluster for an incomplete one.
 fn remove_marker(directory: &Path) -> anyhow::Result<()> {
     let marker = directory.join(MARKER_FILE);
     match fs::remove_file(&marker) {
@@ -265,9 +273,20 @@ fn is_unfinished(directory: &Path) -> bool {
 
 /// Removes the files of an incomplete cluster. The marker goes last, so that the next start can finish the job if this
 /// one is interrupted.
-fn remove_unfinished_cluster(directory: &Path) -> io::Result<()> {
+fn remove_unfinished_cluster(directory: &Path) -> anyhow::Result<()> {
     if !is_unfinished(directory) {
         return Ok(());
+    }
+
+    // The marker alone isn't enough evidence, because it can be left behind in a complete cluster.
+    let is_restore = fs::read_to_string(directory.join(MARKER_FILE))? == RESTORING_MARKER_TEXT;
+    for id in (0..NodeId::LIMIT).map(NodeId) {
+        if !is_unused(&directory.join(id.to_string()), is_restore)? {
+            bail!(
+                "it has no cluster.toml, but {id} has run before and may hold acknowledged writes\n\
+                 help: put cluster.toml back, or use another directory"
+            );
+        }
     }
 
     for entry in fs::read_dir(directory)? {
@@ -281,7 +300,28 @@ fn remove_unfinished_cluster(directory: &Path) -> io::Result<()> {
         }
     }
 
-    fs::remove_file(directory.join(MARKER_FILE))
+    Ok(fs::remove_file(directory.join(MARKER_FILE))?)
+}
+
+/// Whether a node's log is missing, or holds only what creating or restoring a cluster puts there.
+fn is_unused(data_directory: &Path, is_restore: bool) -> anyhow::Result<bool> {
+    if !data_directory.join("wal").try_exists()? {
+        return Ok(true);
+    }
+    let Some(identity) = Identity::of_log(data_directory) else {
+        // Either the program was killed before it wrote the identity, or the log was damaged later.
+        return Ok(!KnownNodes::exist_in(data_directory));
+    };
+
+    if is_restore {
+        return Ok(has_only_restored_records(data_directory, identity)?);
+    }
+    // A new log has no records, so the record type doesn't matter.
+    match Store::<()>::open(data_directory, identity) {
+        Ok((_, records)) => Ok(records.is_empty()),
+        Err(StoreError::Unreadable { .. }) => Ok(false),
+        Err(error) => Err(error.into()),
+    }
 }
 
 /// Picks a free address for each node. If `port` is given, the nodes get consecutive ports starting there.
@@ -408,6 +448,16 @@ mod tests {
             fs::write(directory.join(KEY_FILE), "mine").unwrap();
         };
         assert!(create_with_leftovers(empty_marker_and_users_key).is_err());
+    }
+
+    #[test]
+    fn creating_a_cluster_twice_leaves_it_unchanged() {
+        let directory = tempfile::tempdir().unwrap();
+        create_cluster(directory.path(), Protocol::Multi, 3).unwrap();
+
+        let error = create_cluster(directory.path(), Protocol::Multi, 3).err().unwrap();
+        assert!(!directory.path().join(MARKER_FILE).exists());
+        assert!(error.to_string().contains("already contains a cluster"), "{error}");
     }
 
     #[test]

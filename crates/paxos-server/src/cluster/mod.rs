@@ -1,8 +1,8 @@
 //! Runs a cluster's nodes as processes on this machine. Every program in this project that starts node processes uses
 //! this module: `paxos cluster`, the demos, `paxos torture` and the protocol comparison.
 //!
-//! The following program creates a three-node cluster and keeps it running until Ctrl-C. The nodes run the same
-//! executable, so it also needs a `node` subcommand, which [`Node`](crate::Node) provides.
+//! The following program opens or creates a three-node cluster and keeps it running until Ctrl-C. The nodes run the
+//! same executable, so it also needs a `node` subcommand, which [`Node`](crate::Node) provides.
 //!
 //! ```no_run
 //! use paxos_server::{
@@ -14,7 +14,14 @@
 //!     let directory = "here".as_ref();
 //!     let protocol = Protocol::Multi;
 //!     let events = Events::with_signals(false)?;
-//!     let cluster = LocalCluster::create(directory, protocol, protocol.quorums(), 3, None)?;
+//!
+//!     let _lock = LocalCluster::lock(directory)?;
+//!     let cluster = if LocalCluster::exists(directory) {
+//!         LocalCluster::open(directory)?
+//!     } else {
+//!         LocalCluster::create(directory, protocol, protocol.quorums(), 3, None)?
+//!     };
+//!
 //!     let mut nodes = Restarter::start(Supervisor::new(cluster, events)?)?;
 //!     while !matches!(nodes.next_event()?, NodeEvent::Interrupted) {}
 //!     nodes.supervisor.stop();

@@ -31,6 +31,7 @@ mod slurm;
 mod store;
 mod support;
 mod tls;
+mod unfinished;
 
 use std::process::Command;
 
