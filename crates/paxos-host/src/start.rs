@@ -66,6 +66,11 @@ pub fn next_step(options: &Options, disk: &DiskState, results: &StepResults) -> 
         return if is_expected_data_missing { Step::Refuse(Refusal::DataExpected) } else { Step::Restore };
     }
 
+    // A new log would hide the backup's data, and would also keep the restore from being repeated.
+    if disk.has_unfinished_restore && disk.log == LogState::Absent {
+        return Step::Refuse(Refusal::UnfinishedRestore);
+    }
+
     // The initial members are part of a node's identity, but `--peers` may list the current members instead.
     let must_verify_members = options.has_leader && disk.members.is_none();
     match &disk.log {
@@ -188,3 +193,5 @@ pub const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 const SHORT_RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long a node that has to wait sleeps before it asks the leader again.
 pub const RETRY_DELAY: Duration = Duration::from_millis(100);
+/// The subdirectory of a data directory in which a restore prepares its files. It is removed once they are in place.
+pub const RESTORE_DIRECTORY: &str = "unfinished-restore";

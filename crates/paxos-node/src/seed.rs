@@ -11,7 +11,7 @@ use std::{
     path::Path,
 };
 
-use paxos_host::cluster_id::ClusterId;
+use paxos_host::{cluster_id::ClusterId, start::RESTORE_DIRECTORY};
 use paxos_process::NodeSet;
 use paxos_wal::{WalError, create_directory, private_file, sync_directory};
 use serde::{Serialize, de::DeserializeOwned};
@@ -62,7 +62,7 @@ impl Seed {
         check_unused(directory).map_err(write_error)?; // another process may have held the lock since the first check
 
         // Write the log and its metadata files to the staging directory.
-        let staging = directory.join(STAGING_DIRECTORY);
+        let staging = directory.join(RESTORE_DIRECTORY);
         let node = identity.node;
         remove_leftovers(directory).map_err(write_error)?;
         let staging_result = Store::open(&staging, identity).and_then(|(mut store, _)| {
@@ -91,12 +91,12 @@ impl Seed {
 /// Checks that `directory` is empty, apart from `lost+found`, an empty lock file and anything that an interrupted
 /// [`Seed::create`] has left behind.
 fn check_unused(directory: &Path) -> io::Result<()> {
-    let was_interrupted = directory.join(STAGING_DIRECTORY).exists();
+    let was_interrupted = directory.join(RESTORE_DIRECTORY).exists();
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
         let name = entry.file_name();
         let is_leftover =
-            was_interrupted && (name == STAGING_DIRECTORY || METADATA_FILES.iter().any(|file| name == *file));
+            was_interrupted && (name == RESTORE_DIRECTORY || METADATA_FILES.iter().any(|file| name == *file));
         if !(is_leftover || name == "lost+found" || (name == "lock" && entry.metadata()?.len() == 0)) {
             return Err(ErrorKind::DirectoryNotEmpty.into());
         }
@@ -104,18 +104,25 @@ fn check_unused(directory: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Removes the files that an interrupted [`Seed::create`] has left behind.
+/// Removes the files that an interrupted [`Seed::create`] has left behind. An empty staging directory remains, which
+/// keeps a node from starting here without the records.
 fn remove_leftovers(directory: &Path) -> io::Result<()> {
     let ignore_not_found = |error: io::Error| if error.kind() == ErrorKind::NotFound { Ok(()) } else { Err(error) };
     for file in METADATA_FILES {
         fs::remove_file(directory.join(file)).or_else(ignore_not_found)?;
     }
-    fs::remove_dir_all(directory.join(STAGING_DIRECTORY)).or_else(ignore_not_found)
+
+    let staging = directory.join(RESTORE_DIRECTORY);
+    create_directory(&staging)?;
+    for entry in fs::read_dir(staging)? {
+        fs::remove_file(entry?.path())?;
+    }
+    Ok(())
 }
 
 /// Moves the staged files up into `directory`, the log last, and then releases `lock`.
 fn install_staged_files(directory: &Path, mut lock: &File) -> io::Result<()> {
-    let staging = directory.join(STAGING_DIRECTORY);
+    let staging = directory.join(RESTORE_DIRECTORY);
     for file in METADATA_FILES.into_iter().chain(["wal"]) {
         fs::rename(staging.join(file), directory.join(file))?;
         sync_directory(directory)?;
@@ -129,7 +136,5 @@ fn install_staged_files(directory: &Path, mut lock: &File) -> io::Result<()> {
     lock.unlock()
 }
 
-/// The subdirectory in which the files are prepared. If it exists, an earlier call to [`Seed::create`] didn't finish.
-const STAGING_DIRECTORY: &str = "unfinished-restore";
 /// The files that accompany the log in a data directory.
 const METADATA_FILES: [&str; 3] = ["known-nodes", "cluster-id", "founding-member"];

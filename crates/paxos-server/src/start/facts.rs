@@ -1,6 +1,6 @@
 //! Gathers the inputs for the startup decisions in [`paxos_host::start`] from a node's settings and data directory.
 
-use paxos_host::start::{DiskState, LogState, Options};
+use paxos_host::start::{DiskState, LogState, Options, RESTORE_DIRECTORY};
 use paxos_node::Identity;
 
 use crate::{
@@ -40,5 +40,6 @@ pub(super) fn inspect_disk(settings: &Settings) -> Result<DiskState, NodeError> 
         members: settings.members_file.as_ref().map(MembersFile::stored_members),
         disagreement: markers::read(data_dir, markers::DISAGREEMENT_FILE)?,
         second_cluster: markers::read(data_dir, markers::SECOND_CLUSTER_FILE)?,
+        has_unfinished_restore: data_dir.join(RESTORE_DIRECTORY).exists(),
     })
 }

@@ -46,3 +46,17 @@ fn a_cluster_marked_as_unfinished_is_replaced_only_if_it_has_never_run() {
         succeeds(&mut restore);
     }
 }
+
+#[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: signals")]
+fn a_node_does_not_start_on_an_interrupted_restore() {
+    let cluster = cluster_with_backup("multi");
+    let options = "--data new --id 1 --peers 1=127.0.0.1:0 --name second";
+    fs::create_dir_all(cluster.path().join("new/unfinished-restore")).unwrap();
+
+    for command in ["node", "node --new-cluster"] {
+        let mut node = paxos(&format!("{command} {options} --stop-with-stdin"));
+        assert_exit(node.current_dir(cluster.path()), EXIT_FAILURE, &["run the restore again"]);
+    }
+    succeeds(paxos(&format!("restore saved {options}")).current_dir(cluster.path()));
+}
