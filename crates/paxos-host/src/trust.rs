@@ -24,6 +24,8 @@ mod view;
 
 use alloc::{collections::BTreeSet, format, string::String, vec::Vec};
 
+use paxos_process::NodeId;
+
 pub use self::{
     era::{CLUSTER_REPLACED_ERROR, Era, WriteAction},
     survey::{NEAR_NODE_TIMEOUT, SLOW_NODE_TIMEOUT, Survey},
@@ -51,6 +53,18 @@ impl TrustedCluster {
     pub fn from_claim(claim: &ClusterClaim) -> Self {
         let ClusterClaim(id) = claim;
         Self { id: id.clone(), undecided_ids: Vec::new() }
+    }
+
+    /// Returns the cluster that `node` trusts when it has no log and must query the leader, given the ID that is still
+    /// `stored` in its data directory. Counting responses could fail, because other clusters may have taken over some of
+    /// the addresses that the node remembers.
+    ///
+    /// Returns `None` if the ID has no other node's mark, in which case the node's peers may not know it. The node then
+    /// chooses a cluster like any other client.
+    #[must_use]
+    pub fn for_starting_node(node: NodeId, stored: &ClusterClaim) -> Option<Self> {
+        let peers = stored.marks()?.nodes().without(node);
+        if peers.is_empty() { None } else { Some(Self::from_claim(stored)) }
     }
 
     /// Chooses the cluster that a new client or tool trusts, which is normally the one with a majority of the `claims`.

@@ -12,7 +12,7 @@ use std::{
 
 use paxos_host::{
     leader_search::LeaderSearch,
-    trust::{ClusterView, Era, Survey, TrustedCluster, WriteAction},
+    trust::{ClusterClaim, ClusterView, Era, Survey, TrustedCluster, WriteAction},
 };
 use paxos_kv::{Ask, Query, Reply};
 use paxos_process::NodeId;
@@ -21,7 +21,7 @@ use crate::{
     checker::{Cluster, DocumentedLimit},
     clock::ms,
     mutant,
-    node::{Addresses, Server},
+    node::{Addresses, Node, Server},
     world::{CLIENT_MACHINE, ConnectError, World},
 };
 
@@ -31,7 +31,7 @@ pub(crate) struct Client {
     /// The machine on which the client runs.
     machine: String,
     pub(crate) cluster_view: ClusterView<String>,
-    /// The only cluster that a tool may connect to. `None` for other clients.
+    /// The only cluster that a tool, or a node that knows its cluster, may connect to. `None` for other clients.
     trusted_cluster: Option<TrustedCluster>,
     /// The open connection to each node, and the era in which it was opened.
     connections: BTreeMap<NodeId, (Rc<Server>, Era)>,
@@ -60,6 +60,18 @@ impl Client {
             leader_search,
             legitimate_clusters: None,
         }
+    }
+
+    /// Creates the client through which a node without a log queries its leader.
+    pub(crate) fn for_starting_node(world: &Rc<World>, node: &Node, machine: &str, addresses: Addresses) -> Self {
+        let stored_id = ClusterClaim(node.disk.borrow().id_files.cluster_id.clone());
+
+        let mut client = Self::new(world, machine, addresses.clone());
+        client.trusted_cluster = TrustedCluster::for_starting_node(node.id, &stored_id);
+        if client.trusted_cluster.is_some() {
+            client.cluster_view = ClusterView::with_bound_key(addresses);
+        }
+        client
     }
 
     /// Creates the client for a tool that the operator aims at `intended_cluster`. Returns `None` if its survey doesn't
@@ -212,7 +224,7 @@ impl Client {
         None
     }
 
-    /// Whether `server` passes a tool's check of the cluster ID. Always true for other clients.
+    /// Whether `server` belongs to the trusted cluster. Always true for a client that has none.
     fn may_connect_to(&self, server: &Server) -> bool {
         self.trusted_cluster.as_ref().is_none_or(|trusted| trusted.check_for_client(&server.cluster_claim()).is_ok())
     }

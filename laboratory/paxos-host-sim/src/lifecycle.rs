@@ -233,8 +233,9 @@ impl<'a> Incarnation<'a> {
         self.peers.extend(discovered_peer);
         let mut other_nodes = known_addresses(&self.build_roster());
         other_nodes.remove(&self.node.id);
-        let client =
-            self.leader_client.get_or_insert_with(|| Client::new(self.world, &self.options.address, other_nodes));
+        let client = self.leader_client.get_or_insert_with(|| {
+            Client::for_starting_node(self.world, self.node, &self.options.address, other_nodes)
+        });
 
         let response = match request {
             LeaderRequest::Members => client.query_membership(Ask::Members).await?,

@@ -1,11 +1,15 @@
 //! Queries the leader on behalf of a node that has no data yet, and logs why that node is waiting.
 
-use paxos_host::start::{DiscoveredPeer, LeaderRequest, LeaderResponse, RESPONSE_TIMEOUT, RETRY_DELAY, WaitReason};
+use paxos_host::{
+    start::{DiscoveredPeer, LeaderRequest, LeaderResponse, RESPONSE_TIMEOUT, RETRY_DELAY, WaitReason},
+    trust::TrustedCluster,
+};
 use paxos_kv::{
     Operation, Query,
     client::{ChangeError, Client, Config, Error},
     members::Objection,
 };
+use paxos_node::{Fingerprint, Key};
 use tokio::{
     runtime::{Builder, Runtime},
     select,
@@ -40,8 +44,13 @@ impl LeaderClient {
         }
 
         let settings = settings.with_discovered_peer(discovered_peer)?;
-        let (mut nodes, config) = settings.for_client();
+        let (mut nodes, mut config) = settings.for_client();
         nodes.remove(&settings.id);
+
+        let stored_id = Fingerprint::of_directory(&settings.data_dir).claim();
+        if let Some(cluster) = TrustedCluster::for_starting_node(settings.id, &stored_id) {
+            config.key = Some(Key::bound(config.key, cluster));
+        }
 
         Ok(Self {
             runtime: Builder::new_current_thread().enable_all().build().map_err(NodeError::from_thread_spawn)?,

@@ -266,3 +266,32 @@ fn a_failure_to_print_is_not_blamed_on_the_cluster() {
     let mut get = machines.command("kv get first", 1);
     assert_exit(get.stdout(fs::File::create("/dev/full").unwrap()), EXIT_FAILURE, &["standard output"]);
 }
+
+/// Half of the addresses that n3 remembers now belong to another cluster, so counting responses can't find its own.
+#[test]
+fn a_node_without_a_log_finds_its_leader_by_the_stored_cluster_id() {
+    let mut machines = Machines::with_cluster("multi");
+    for learner in [4, 5] {
+        machines.run_ok(&format!("members add --learner {learner}={}", machines.address(learner)), 1);
+    }
+    eventually("n3 stores both learners", || {
+        let members = fs::read_to_string(machines.path("3/members.toml")).unwrap_or_default();
+        members.contains(&machines.address(5).to_string())
+    });
+
+    machines.kill(3);
+    for file in ["3/wal", "3/lock"] {
+        fs::remove_file(machines.path(file)).unwrap();
+    }
+    for learner in [4, 5] {
+        machines.run_ok(&format!("members remove {learner}"), 1);
+    }
+    machines.start("4 5", "4 5", "--new-cluster");
+    machines.run_ok("kv put other 1", 4);
+
+    machines.start("3", "1 2 3", "");
+    eventually("n3 fetches its own cluster's data", || {
+        let log = fs::read(machines.path("3/wal")).unwrap_or_default();
+        String::from_utf8_lossy(&log).contains("first")
+    });
+}
