@@ -171,9 +171,12 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
     /// example because only the response was lost.
     pub fn ask(&mut self, request: &Q, deadline: Instant) -> Result<O, ClientError> {
         let id = self.send(request, deadline)?;
+        let mut next_heartbeat = Instant::now() + HEARTBEAT_INTERVAL;
+
         loop {
             let mut result = None;
             self.inbound.for_each_value(|response: Answer<O>, _| match response.into_result() {
+                _ if result.is_some() => {} // the node may close the connection right after its response
                 Ok((response_id, request_result)) if response_id == id => result = Some(request_result),
                 Ok(_) => {} // a late response to an earlier request that has timed out
                 Err(error) => result = Some(Err(error)),
@@ -182,7 +185,25 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
                 return result;
             }
 
-            read_more(&mut self.stream, &mut self.inbound, deadline)?;
+            self.read_with_heartbeats(&mut next_heartbeat, deadline)?;
+        }
+    }
+
+    /// Waits for more bytes and sends heartbeats when they are due. Without heartbeats, the node would close the
+    /// connection as idle while a response is still pending or in flight.
+    fn read_with_heartbeats(&mut self, next_heartbeat: &mut Instant, deadline: Instant) -> Result<(), ClientError> {
+        loop {
+            if Instant::now() >= *next_heartbeat {
+                time_left(deadline)?; // `flush` would close the connection if the deadline has passed
+                self.outbound.push_frame(&[]); // an empty frame is a heartbeat
+                self.flush(deadline)?;
+                *next_heartbeat = Instant::now() + HEARTBEAT_INTERVAL;
+            }
+
+            match read_more(&mut self.stream, &mut self.inbound, deadline.min(*next_heartbeat)) {
+                Err(ClientError::TimedOut) if Instant::now() < deadline => {} // only a heartbeat is due
+                result => return result,
+            }
         }
     }
 
@@ -248,6 +269,9 @@ fn time_left(deadline: Instant) -> Result<Duration, ClientError> {
     let remaining = deadline.saturating_duration_since(Instant::now());
     if remaining.is_zero() { Err(ClientError::TimedOut) } else { Ok(remaining) }
 }
+
+/// The longest that the client goes without sending a frame.
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 
 #[cfg(test)]
 mod tests {

@@ -7,7 +7,7 @@ use std::{
 
 use serde::{Serialize, de::DeserializeOwned};
 
-use super::{Answer, Client, ClientError, read_more};
+use super::{Answer, Client, ClientError, HEARTBEAT_INTERVAL};
 
 impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
     /// Sends `request` repeatedly and passes each response to `wants_more` until it returns false. Up to
@@ -43,7 +43,7 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
                 next_heartbeat = Instant::now() + HEARTBEAT_INTERVAL;
             }
 
-            self.read_with_heartbeats(&mut next_heartbeat, timeout)?;
+            self.read_with_heartbeats(&mut next_heartbeat, Instant::now() + timeout)?;
             let mut responses = Vec::new();
             self.inbound.for_each_value(|response: Answer<O>, _| responses.push(response.into_result()))?;
 
@@ -70,28 +70,8 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
             }
         }
     }
-
-    /// Waits for more bytes and sends heartbeats when they are due. Without heartbeats, the node would close an
-    /// operator's connection as idle while a large response is still in flight.
-    fn read_with_heartbeats(&mut self, next_heartbeat: &mut Instant, timeout: Duration) -> Result<(), ClientError> {
-        let deadline = Instant::now() + timeout;
-        loop {
-            if Instant::now() >= *next_heartbeat {
-                self.outbound.push_frame(&[]); // an empty frame is a heartbeat
-                self.flush(deadline)?;
-                *next_heartbeat = Instant::now() + HEARTBEAT_INTERVAL;
-            }
-
-            match read_more(&mut self.stream, &mut self.inbound, deadline.min(*next_heartbeat)) {
-                Err(ClientError::TimedOut) if Instant::now() < deadline => {} // only a heartbeat is due
-                result => return result,
-            }
-        }
-    }
 }
 
-/// The longest that the client goes without sending a frame.
-const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 /// How long to wait before retrying a request when the node is busy.
 const BUSY_BACKOFF: Duration = Duration::from_millis(10);
 
@@ -191,4 +171,22 @@ mod tests {
     }
 
     const TEST_TIMEOUT: Duration = Duration::from_secs(60);
+
+    #[test]
+    fn a_single_request_sends_heartbeats_and_keeps_a_response_that_arrives_with_closing() {
+        let (mut client, stream) = connected_pair();
+        stream.set_read_timeout(Some(TEST_TIMEOUT)).unwrap();
+        let mut node = FakeNode { stream, inbound: Inbound::new() };
+        node.inbound.finish_handshake(Authenticator::disabled());
+
+        thread::scope(|scope| {
+            scope.spawn(|| {
+                node.receive(1);
+                let (_, has_heartbeat) = node.receive(0);
+                assert!(has_heartbeat);
+                node.respond([Answer::Reply(0, 7), Answer::Closing("idle".into())]);
+            });
+            assert_eq!(client.ask(&String::new(), Instant::now() + TEST_TIMEOUT).unwrap(), 7);
+        });
+    }
 }
