@@ -15,7 +15,7 @@ use paxos_node::{Address, ClientError};
 use paxos_process::NodeId;
 use paxos_server::{
     args,
-    inspect::{Inspected, TransferError, inspect_members, is_leaderless, leader, silent_leader, transfer},
+    inspect::{Inspected, TransferError, inspect_members, is_leaderless, leader, silent_leader, transfer_tracked},
     overview::Overview,
     states::{Comparison, compare},
     tools::{command_line::protocols, target::each_inspected},
@@ -26,7 +26,7 @@ use serde_json::{Value, json};
 use super::{Named, Purpose, Target};
 use crate::{
     membership::{self, in_parallel},
-    output::{Reported, invalid, on_stderr, say, tell},
+    output::{Reported, invalid, may_change_cluster, on_stderr, say, tell},
 };
 
 mod catch_up;
@@ -76,8 +76,8 @@ pub(super) struct StatusCommand {
 
 The transfer is rejected immediately if the node can't lead because it is a learner, is down or is catching up.
 
-Exit code: 0 the node is the leader; 2 invalid arguments; 4 the command failed: another node is the leader, or there \
-is no leader.")]
+Exit code: 0 the node is the leader; 2 invalid arguments; 3 the outcome is unknown: the transfer was requested, and \
+the node may still be elected; 4 the command failed without requesting a transfer.")]
 pub(super) struct TransferCommand {
     /// ID of the new leader
     #[arg(value_parser = args::node_id)]
@@ -303,8 +303,18 @@ impl TransferCommand {
             return Err(self.target.unavailable(Purpose::Transfer(node), problem, mismatch).into());
         }
 
-        let previous_leader = transfer(config, self.node, deadline).map_err(|error| match error {
+        let mut previous_leader = None;
+        let result = transfer_tracked(config, self.node, deadline, &mut previous_leader);
+        let was_requested = previous_leader.is_some();
+        if was_requested {
+            may_change_cluster();
+        }
+
+        result.map_err(|error| match error {
             TransferError::Leaderless => invalid(error),
+            TransferError::Failed(_) if was_requested => {
+                self.target.failed(self.target.advice(error), /* is_outcome_unknown */ true)
+            }
             TransferError::Failed(_) => {
                 self.target.unavailable(Purpose::Transfer(self.node), self.target.advice(error), mismatch)
             }

@@ -12,7 +12,8 @@ use paxos_testbed::{Relay, WAIT_LIMIT};
 use serde_json::{Value, json};
 
 use crate::support::{
-    Cluster, EXIT_FAILURE, EXIT_NEGATIVE, assert_exit, eventually, extra_options, paxos, run, succeeds_with_retries,
+    Cluster, EXIT_FAILURE, EXIT_NEGATIVE, EXIT_UNKNOWN, assert_exit, eventually, extra_options, paxos, run,
+    succeeds_with_retries,
 };
 
 #[test]
@@ -93,9 +94,13 @@ fn assert_cannot_vote_while_catching_up(protocol: &'static str) {
 
     // Either message is possible: if the machine stalls, the command may send its request to the leader before finding
     // out that n3 is behind.
-    let messages = ["leadership was not transferred to n3", "n3 has not become the leader"];
+    let outcomes =
+        [(EXIT_FAILURE, "leadership was not transferred to n3"), (EXIT_UNKNOWN, "n3 has not become the leader")];
     let (code, _, stderr) = run(&mut command("kv transfer 3 --deadline 3s"));
-    assert!(code == EXIT_FAILURE && messages.iter().any(|message| stderr.contains(message)), "{code}: {stderr}");
+    assert!(
+        outcomes.iter().any(|(expected, message)| code == *expected && stderr.contains(message)),
+        "{code}: {stderr}"
+    );
 
     eventually("n3 counts as a failure", || {
         let members = json_output(&format!("members --to {addresses}"));

@@ -1,12 +1,13 @@
-//! Tests that errors during a node's startup and shutdown are reported to the operator.
+//! Tests that errors during a node's startup, operation and shutdown are reported to the operator.
 
 use std::fs;
 
 use paxos_server::cluster::{Events, LocalCluster, Restarter, Supervisor};
 
 use crate::{
+    addresses::Machines,
     local::Local,
-    support::{Cluster, eventually, extra_options, new_cluster_flag},
+    support::{Cluster, EXIT_UNKNOWN, eventually, extra_options, new_cluster_flag, paxos, run},
 };
 
 /// A node doesn't start while its data directory contains a `second-cluster` marker file.
@@ -52,4 +53,24 @@ fn stopping_a_cluster_reports_the_nodes_that_failed() {
     let outcome = Restarter::start(supervisor).unwrap().stop();
 
     assert!(outcome.killed.is_empty() && outcome.failed.values().any(|reason| reason.contains("wal")), "{outcome:?}");
+}
+
+/// With this delay between the nodes, an election takes longer than the command's deadline.
+#[test]
+fn a_transfer_that_outlasts_its_deadline_has_an_unknown_outcome() {
+    let mut machines = Machines::without_nodes("multi");
+    machines.start("1 2", "1 2", "--new-cluster --delay 400ms --election 3s..5s");
+    machines.run_ok("kv put key value", 1);
+    let addresses = format!("{},{}", machines.address(1), machines.address(2));
+
+    let mut targets = [1, 2].into_iter().cycle();
+    eventually("a transfer is requested", || {
+        let target = targets.next().unwrap();
+        let (code, stdout, stderr) =
+            run(&mut paxos(&format!("kv transfer {target} --json --deadline 1s --to {addresses}")));
+
+        let was_requested = stderr.contains("was asked to transfer");
+        assert!(!was_requested || (code == EXIT_UNKNOWN && stdout.contains("unknown")), "{code}: {stdout}");
+        was_requested
+    });
 }

@@ -27,14 +27,27 @@ use crate::operator::{formatting::each_inspected, readiness::Obstacle, survey::b
 ///
 /// Fails immediately if the store's protocol is leaderless, or if the node isn't a voter, is down or is catching up.
 /// Also fails if the node doesn't become the leader by the deadline, or if other nodes are
-/// [elected instead](Transfers).
+/// [elected instead](Transfers). In these two cases, the node may still be elected later.
 ///
 /// # Panics
 ///
 /// Panics if `config` doesn't contain the node.
 pub fn transfer(config: &Config, node: NodeId, deadline: Instant) -> Result<Option<NodeId>, TransferError> {
-    let start = Instant::now();
     let mut previous_leader = None;
+    transfer_tracked(config, node, deadline, &mut previous_leader)?;
+    Ok(previous_leader)
+}
+
+/// Like [`transfer`], but sets `previous_leader` as soon as a leader is asked to step down. From then on, the transfer
+/// may take effect even if this function fails.
+#[doc(hidden)]
+pub fn transfer_tracked(
+    config: &Config,
+    node: NodeId,
+    deadline: Instant,
+    previous_leader: &mut Option<NodeId>,
+) -> Result<(), TransferError> {
+    let start = Instant::now();
     let mut inspected = Inspected::new();
     let mut last_obstacle = None;
     let mut election_limit = Transfers::default();
@@ -54,7 +67,7 @@ pub fn transfer(config: &Config, node: NodeId, deadline: Instant) -> Result<Opti
 
         let current_leader = leader(&inspected);
         if current_leader == Some(node) {
-            return Ok(previous_leader);
+            return Ok(());
         } else if is_past_deadline {
             break;
         }
@@ -85,7 +98,7 @@ pub fn transfer(config: &Config, node: NodeId, deadline: Instant) -> Result<Opti
                 )));
             }
 
-            previous_leader = Some(leader);
+            *previous_leader = Some(leader);
             // An accepted request gets no response. The short deadline only allows time for the request to arrive.
             let _ = connect(config, leader, deadline)
                 .and_then(|mut client| client.ask(&Ask::Transfer(node).into(), Instant::now() + POLL_INTERVAL));
