@@ -10,7 +10,7 @@ use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Rule;
 use paxos_server::{
     Key, Protocol, Tls,
-    cluster::{Cause, Events, LocalCluster, MAX_NODES, NodeEvent, Restarter, Supervisor},
+    cluster::{Cause, Events, LocalCluster, MAX_NODES, NodeEvent, Restarter, Supervisor, must_stay_down},
     lines::on_stdout,
     tls::NodeFlags,
     tools::command_line::{STORE_DIRECTORY, any_case, cluster_directory, needs_leader, protocols},
@@ -319,8 +319,10 @@ impl Cluster {
                 let text = format!("{node} was stopped on request and won't be restarted");
                 self.print_event("stopped on purpose", json!({ "node": node.to_string() }), &text);
             }
-            // The node can't be restarted. Unrecoverable data loss gets its own advice, in the next arm.
-            NodeEvent::MustStayDown { node, why: reason } if cluster.cause(*node) != Cause::NoRecovery => {
+            // The node can't be restarted. A protocol without a recovery rule gets its own advice, in the next arm.
+            NodeEvent::MustStayDown { node, why: reason }
+                if cluster.cause(*node) != Cause::NoRecovery || !must_stay_down(reason) =>
+            {
                 let text = format!("{node} has stopped and won't be restarted: {reason}");
                 self.print_event("stays away", json!({ "node": node.to_string(), "why": reason }), &text);
             }

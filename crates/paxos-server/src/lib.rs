@@ -174,6 +174,7 @@ impl Node {
     ///
     /// Fails if the node's data can't be read or written, if its address is in use, if a peer proves that the node is
     /// running on an old copy of its data, or if the node has lost its data and its protocol has no recovery rule.
+    /// Print the error and exit with code 4, as `--help` promises. Returning it from `main` would give code 1.
     pub fn run(self) -> anyhow::Result<ExitCode> {
         self.dispatch(None, Host::run_store)
     }

@@ -109,10 +109,16 @@ fn open_client(dir: &Path) -> anyhow::Result<Client> {
     Client::open(dir).with_context(|| format!("cannot open the cluster in the directory `{}`", dir.display()))
 }
 
+/// Prints a node's error, and returns the exit code that `node --help` lists for a failure.
+fn report_node_failure(error: anyhow::Error) -> ExitCode {
+    paxos_server::lines::on_stderr(format_args!("error: {error:#}"));
+    ExitCode::from(4)
+}
+
 fn main() -> anyhow::Result<ExitCode> {
     let response = match Cli::parse() {
         Cli::Cluster { dir } => return cluster::run::<Bank>(&dir).map(|()| ExitCode::SUCCESS),
-        Cli::Node(node) => return node.run_with::<Bank>(),
+        Cli::Node(node) => return Ok(node.run_with::<Bank>().unwrap_or_else(report_node_failure)),
         Cli::Deposit { dir, to, amount } => open_client(&dir)?.apply::<Bank>(&Command::Deposit { to, amount })?,
         Cli::Transfer { dir, from, to, amount } => {
             open_client(&dir)?.apply::<Bank>(&Command::Transfer { from, to, amount })?

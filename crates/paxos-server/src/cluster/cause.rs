@@ -16,13 +16,13 @@ impl Cause {
     }
 
     /// Whether the node must not be restarted, because it would fail again or could do harm.
-    pub(super) const fn prevents_restart(self) -> bool {
+    pub(crate) const fn prevents_restart(self) -> bool {
         matches!(self, Self::OldCopy | Self::Disagreement | Self::NoRecovery)
     }
 
     /// Infers the cause from the message. Nodes up to version 0.5.0 don't log a `cause` field, and a newer tool may
     /// read their logs.
-    fn from_legacy_message(message: &str) -> Self {
+    pub(super) fn from_legacy_message(message: &str) -> Self {
         match message {
             _ if has_disagreed(message) => Self::Disagreement,
             _ if has_old_copy(message) => Self::OldCopy,

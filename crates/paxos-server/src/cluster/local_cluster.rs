@@ -340,8 +340,11 @@ impl LocalCluster {
 
     /// Returns the cause of failure that was logged with the node's [last message](Self::last_words).
     pub fn cause(&self, id: NodeId) -> Cause {
-        let line = self.read_last_log_entry(id).ok().and_then(|entry| serde_json::from_str(&entry).ok());
-        Cause::in_line(&line.unwrap_or_default())
+        let entry = self.read_last_log_entry(id).unwrap_or_default();
+        match serde_json::from_str(&entry) {
+            Ok(line) => Cause::in_line(&line),
+            Err(_) => Cause::from_legacy_message(&entry), // a custom program's `main` has printed the error
+        }
     }
 
     /// Returns the last entry in a node's log file, or a placeholder text if the log is empty or missing.

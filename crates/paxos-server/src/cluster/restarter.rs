@@ -21,6 +21,8 @@ pub struct Restarter {
     pub supervisor: Supervisor,
     /// The nodes that have failed and haven't become ready since.
     failed_nodes: BTreeMap<NodeId, FailedNode>,
+    /// The nodes that have announced that they must stay down but haven't exited yet, with their error messages.
+    permanent_failures: BTreeMap<NodeId, String>,
 }
 
 /// The restart schedule and failure history of one node.
@@ -49,8 +51,8 @@ pub enum NodeEvent {
     /// The user has stopped or [removed](super::LocalCluster::removed) the node, so it won't be restarted.
     Stopped(NodeId),
     /// A node has failed and won't be restarted: it disagrees with the other nodes about what was chosen, was rolled
-    /// back to an old copy of its data, or has lost its data under a protocol that can't recover it.
-    /// [`LocalCluster::cause`](super::LocalCluster::cause) tells these cases apart.
+    /// back to an old copy of its data, or has lost data that it can't recover.
+    /// [`LocalCluster::cause`](super::LocalCluster::cause) tells these cases apart if the node has logged the cause.
     MustStayDown {
         /// The node.
         node: NodeId,
@@ -92,7 +94,7 @@ impl Restarter {
         for node in supervisor.cluster.members.clone().into_keys() {
             supervisor.start(node)?;
         }
-        Ok(Self { supervisor, failed_nodes: BTreeMap::new() })
+        Ok(Self { supervisor, failed_nodes: BTreeMap::new(), permanent_failures: BTreeMap::new() })
     }
 
     /// Waits for the next event. While waiting, restarts each failed node once its backoff has elapsed.
@@ -113,7 +115,12 @@ impl Restarter {
             let next_restart = self.failed_nodes.values().filter_map(|failed_node| failed_node.restart_at).min();
             match self.supervisor.next_event(next_restart.unwrap_or(now + IDLE_TIMEOUT))? {
                 None => {}
-                Some(Event::Printed { line, .. }) => self.handle_output_line(&line)?,
+                Some(Event::Printed { node, line, .. }) => {
+                    if let Some(message) = line["must_stay_down"].as_str() {
+                        self.permanent_failures.insert(node, message.to_owned());
+                    }
+                    self.handle_membership_line(&line)?;
+                }
                 Some(Event::Ready { node, .. }) if self.supervisor.cluster.removed().contains(node) => {}
                 Some(Event::Ready { node, records, metrics }) => {
                     // Reset the backoff, so that a later failure starts with the shortest delay.
@@ -146,7 +153,7 @@ impl Restarter {
 
     /// If `line` reports a membership change, records the change and starts the new nodes. Because the nodes themselves
     /// report it, this works no matter which program made the change.
-    fn handle_output_line(&mut self, line: &Value) -> anyhow::Result<()> {
+    fn handle_membership_line(&mut self, line: &Value) -> anyhow::Result<()> {
         let Some(configuration) = line["members"].as_str().and_then(|text| text.parse().ok()) else { return Ok(()) };
 
         match self.supervisor.cluster.update_membership(&configuration) {
@@ -164,14 +171,17 @@ impl Restarter {
 
     /// Handles the exit of a node, and schedules a restart unless the node should stay down.
     fn handle_exit(&mut self, node: NodeId, status: ExitStatus) -> anyhow::Result<NodeEvent> {
+        let permanent_failure = self.permanent_failures.remove(&node);
         let last_message = || self.supervisor.cluster.last_words(node);
         let reason = match status.code() {
             _ if self.supervisor.cluster.removed().contains(node) => return Ok(NodeEvent::Stopped(node)),
+            _ if let Some(why) = permanent_failure => return Ok(NodeEvent::MustStayDown { node, why }),
             Some(0) => return Ok(NodeEvent::Stopped(node)),
             Some(INVALID_OPTIONS_EXIT_CODE) => bail!("cannot start {node}: {}", last_message()),
             Some(_) => last_message(),
             None => String::new(), // a signal terminated the node
         };
+        // Nodes up to version 0.9.0 give the cause only in their log.
         if status.code().is_some() && self.supervisor.cluster.cause(node).prevents_restart() {
             return Ok(NodeEvent::MustStayDown { node, why: reason });
         }

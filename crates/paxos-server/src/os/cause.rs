@@ -15,7 +15,8 @@ pub enum Cause {
     /// The node disagrees with other nodes about what was chosen. Its directory may hold the only copy of acknowledged
     /// writes.
     Disagreement,
-    /// The node has lost its data, and its protocol has no rule for recovering from that.
+    /// The node has lost its data, and can't recover it. Either its protocol has no rule for that, or the node is a
+    /// learner or may have started a second cluster.
     NoRecovery,
     /// Any other cause, or none.
     #[default]
@@ -27,6 +28,6 @@ pub enum Cause {
 /// callers of `is_port_taken` search for it in a node's last log message.
 pub(crate) const CANNOT_LISTEN_ERROR: &str = "cannot listen on";
 
-/// Text that appears in the error message for [`Cause::NoRecovery`]. It must not change either, because released tools
-/// and callers of `must_stay_down` search for it.
+/// Text that appears in the error message if the protocol has no recovery rule. It must not change either, because
+/// released tools and callers of `must_stay_down` search for it.
 pub(crate) const MUST_STAY_DOWN_ERROR: &str = "must stay down permanently";

@@ -49,13 +49,18 @@ pub(crate) fn set_cause(cause: Cause) {
     let _ = EXIT_CAUSE.set(cause);
 }
 
+/// The cause that [`set_cause`] has recorded.
+pub(crate) fn cause() -> Cause {
+    EXIT_CAUSE.get().copied().unwrap_or_default()
+}
+
 /// Formats `text` as a JSON log line, with the usual fields and the cause of the exit.
 fn json_log_line(text: &str) -> Value {
     let mut timestamp = String::new();
     let _ = SystemTime.format_time(&mut Writer::new(&mut timestamp)); // never fails for a `String`
 
     let message = text.strip_prefix("error: ").unwrap_or(text);
-    let cause = EXIT_CAUSE.get().copied().unwrap_or_default();
+    let cause = cause();
     json!({ "timestamp": timestamp, "level": "ERROR", "message": message, "target": "paxos::node", "cause": cause })
 }
 

@@ -72,7 +72,9 @@ impl Flags {
                 // A panic that reports a disagreement between nodes also marks the data directory.
                 ending::install_panic_hook(Box::new(move |message| {
                     record_panic_cause(message);
-                    disagreement_guard.handle_panic(message)
+                    let message = disagreement_guard.handle_panic(message);
+                    report_if_permanent(&message, log_format);
+                    message
                 }));
 
                 run_node(Host { settings, shutdown, owner }, &options)
@@ -96,6 +98,7 @@ impl Flags {
                     NodeError::Panicked(message) => record_panic_cause(message),
                     _ => {}
                 }
+                report_if_permanent(&error.to_string(), log_format);
                 return Err(error.into());
             }
         }
@@ -107,6 +110,15 @@ impl Flags {
 fn record_panic_cause(message: &str) {
     if is_disagreement(message) {
         lines::set_cause(Cause::Disagreement);
+    }
+}
+
+/// Tells a supervisor if the node must stay down. The log isn't enough for that: its disk may be full, and a custom
+/// program prints the node's error in its own format.
+fn report_if_permanent(message: &str, log_format: LogFormat) {
+    let cause = lines::cause();
+    if log_format == LogFormat::Json && cause.prevents_restart() {
+        lines::on_stdout(json!({ "must_stay_down": message, "cause": cause }));
     }
 }
 

@@ -7,6 +7,7 @@ use paxos_process::NodeId;
 use super::host::Host;
 use crate::{
     NodeError, Start,
+    cluster::Cause,
     data::markers::SECOND_CLUSTER_FILE,
     node::{
         settings::Settings,
@@ -15,15 +16,22 @@ use crate::{
     options::identity::protocol_id,
 };
 
-/// Converts `refusal` into the error that the node exits with. If the cause is lost data, also reports that through
-/// [`Host::report_data_loss`].
+/// Converts `refusal` into the error that the node exits with. If the cause is lost data, also tells the node's owner
+/// that a restart won't help.
 pub(super) fn refusal_error(host: &Host, refusal: Refusal) -> NodeError {
     use NodeError::{Config, ForeignData, LostData};
 
     let settings = &host.settings;
     let Settings { id, protocol, ref data_dir, .. } = *settings;
-    if matches!(refusal, Refusal::SecondCluster(_) | Refusal::NoData | Refusal::NotNew(_) | Refusal::LostVoter(_)) {
-        host.report_data_loss();
+    if matches!(
+        refusal,
+        Refusal::SecondCluster(_)
+            | Refusal::NoData
+            | Refusal::NotNew(_)
+            | Refusal::LostVoter(_)
+            | Refusal::LostLearner(_)
+    ) {
+        host.owner.on_failure(Cause::NoRecovery);
     }
 
     match refusal {

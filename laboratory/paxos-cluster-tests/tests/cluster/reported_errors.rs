@@ -74,3 +74,21 @@ fn a_transfer_that_outlasts_its_deadline_has_an_unknown_outcome() {
         was_requested
     });
 }
+
+#[test]
+#[cfg(unix)]
+fn a_node_that_must_stay_down_is_not_restarted_even_if_its_log_is_lost() {
+    let fixture = Local::not_started();
+    let protocol = paxos_server::Protocol::Multi;
+    let cluster = LocalCluster::create(&fixture.directory(), protocol, protocol.quorums(), 1, None).unwrap();
+    fs::write(fixture.directory().join("n1/second-cluster"), "a peer remembers other data").unwrap();
+    std::os::unix::fs::symlink("/dev/null", fixture.directory().join("n1.log")).unwrap();
+
+    let mut supervisor = Supervisor::new(cluster, Events::new()).unwrap();
+    supervisor.program = crate::PROGRAM.into();
+    let event = Restarter::start(supervisor).unwrap().next_event().unwrap();
+
+    assert!(
+        matches!(event, paxos_server::cluster::NodeEvent::MustStayDown { why, .. } if why.contains("second cluster"))
+    );
+}
