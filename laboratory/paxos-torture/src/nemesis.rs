@@ -316,6 +316,10 @@ impl Nemesis {
         self.check_recovery();
 
         match self.supervisor.next_event(deadline)? {
+            // An incomplete recording would fail its replay, although the store has done nothing wrong.
+            Some(Event::Printed { line, .. }) if let Some(message) = line["recording_error"].as_str() => {
+                anyhow::bail!("{message}");
+            }
             None | Some(Event::Printed { .. }) => {}
             Some(Event::Interrupted) => self.interrupt_count += 1,
             Some(Event::Ready { node, .. }) => {

@@ -119,6 +119,11 @@ impl Restarter {
                     if let Some(message) = line["must_stay_down"].as_str() {
                         self.permanent_failures.insert(node, message.to_owned());
                     }
+                    if let Some(message) = line["recording_error"].as_str() {
+                        on_stderr(format_args!(
+                            "warning: {message}\nnote: the node keeps running, but its recording ends here"
+                        ));
+                    }
                     self.handle_membership_line(&line)?;
                 }
                 Some(Event::Ready { node, .. }) if self.supervisor.cluster.removed().contains(node) => {}

@@ -50,6 +50,9 @@ pub(crate) trait Owner: Send + Sync {
     /// Called when the node is about to fail, with a cause that its [`NodeError`] describes only as text.
     fn on_failure(&self, _cause: Cause) {}
 
+    /// Called when the node stops recording its run because it can't write the file. The node keeps running.
+    fn on_recording_failure(&self, _message: &str) {}
+
     /// Returns additional metrics in the Prometheus text format.
     fn extra_metrics(&self) -> Option<String> {
         None

@@ -7,6 +7,7 @@ use std::{
     fs::File,
     io::{Read as _, Seek as _, SeekFrom, Write as _},
     path::Path,
+    sync::Arc,
 };
 
 use anyhow::{Context as _, ensure};
@@ -18,11 +19,13 @@ use paxos_run::{Header, Recorder};
 use serde::Serialize;
 use tracing::error;
 
+use super::owner::Owner;
+
 /// An observer that records a node's events and then forwards them to an inner observer.
 pub(crate) struct RecordingObserver<O> {
     node: NodeId,
-    /// `None` if recording is disabled or a write has failed.
-    recorder: Option<Recorder<File>>,
+    /// The recorder and the owner to notify if it fails. `None` if recording is disabled or a write has failed.
+    recorder: Option<(Recorder<File>, Arc<dyn Owner>)>,
     inner: O,
 }
 
@@ -43,20 +46,22 @@ impl<O> RecordingObserver<O> {
         (protocol, quorums, options): (&str, Quorums, BTreeMap<String, u64>),
         node: NodeId,
         record_count: usize,
+        owner: Arc<dyn Owner>,
         inner: O,
     ) -> anyhow::Result<Self> {
         let output = open_for_append(file).with_context(|| format!("cannot write {}", file.display()))?;
         let header: Header = Header { quorums, options, ..Header::new(protocol, member_count(&quorums))? };
-        Ok(Self { node, recorder: Some(Recorder::of_node(output, &header, node, record_count)), inner })
+        Ok(Self { node, recorder: Some((Recorder::of_node(output, &header, node, record_count), owner)), inner })
     }
 
     /// Records an event. If the file cannot be written, the node stops recording but keeps running, so that its clients
     /// aren't affected.
     fn record(&mut self, write_event: impl FnOnce(&mut Recorder<File>, NodeId)) {
-        let Some(recorder) = &mut self.recorder else { return };
+        let Some((recorder, owner)) = &mut self.recorder else { return };
         write_event(recorder, self.node);
         if let Some(error) = recorder.take_error() {
             error!(target: "paxos::node", node = %self.node, "cannot write the recording, so it ends here: {error}");
+            owner.on_recording_failure(&format!("cannot write the recording of {}: {error}", self.node));
             self.recorder = None;
         }
     }

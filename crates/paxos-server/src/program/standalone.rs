@@ -190,6 +190,12 @@ impl Owner for StandaloneOwner {
         lines::set_cause(cause);
     }
 
+    fn on_recording_failure(&self, message: &str) {
+        if self.log_format == LogFormat::Json {
+            lines::on_stdout(json!({ "recording_error": message }));
+        }
+    }
+
     /// Returns the client server's metrics, if it has registered any.
     fn extra_metrics(&self) -> Option<String> {
         self.client_server.as_ref()?.metrics_provider.lock().ok()?.as_ref().map(|render| render())

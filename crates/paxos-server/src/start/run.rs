@@ -91,7 +91,7 @@ impl Host {
             roster: observer.membership.as_ref().map(|membership| membership.roster.clone()),
             durations: timer_durations::<R>(settings, leases.clone()),
             responder: responder.clone(),
-            observer: with_recording(settings, records.len(), observer)?,
+            observer: with_recording(self, records.len(), observer)?,
             process,
             records,
             store,
@@ -192,7 +192,7 @@ fn timer_durations<R: StoreNode>(settings: &Settings, leases: Leases) -> Duratio
 /// Wraps `inner` in an observer that records the run, if the user requested a recording. `record_count` is the number
 /// of records that the node recovered from its log.
 fn with_recording(
-    settings: &Settings,
+    Host { settings, owner, .. }: &Host,
     record_count: usize,
     inner: NodeObserver,
 ) -> Result<RecordingObserver<NodeObserver>, NodeError> {
@@ -208,5 +208,6 @@ fn with_recording(
     let options = options.chain(includes_pipeline.then_some(pipeline));
 
     let header = (settings.protocol.world(), settings.quorums, options.collect());
-    RecordingObserver::appending_to(file, header, settings.id, record_count, inner).map_err(NodeError::disk)
+    RecordingObserver::appending_to(file, header, settings.id, record_count, owner.clone(), inner)
+        .map_err(NodeError::disk)
 }

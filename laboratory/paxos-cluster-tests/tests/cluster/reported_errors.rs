@@ -92,3 +92,19 @@ fn a_node_that_must_stay_down_is_not_restarted_even_if_its_log_is_lost() {
         matches!(event, paxos_server::cluster::NodeEvent::MustStayDown { why, .. } if why.contains("second cluster"))
     );
 }
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_cluster_warns_when_a_recording_is_cut_off() {
+    let directory = tempfile::tempdir().unwrap();
+    let stderr_path = directory.path().join("stderr");
+    fs::create_dir(directory.path().join("runs")).unwrap();
+    std::os::unix::fs::symlink("/dev/full", directory.path().join("runs/n1.run")).unwrap();
+
+    let mut command = paxos("cluster --nodes 1 --record runs");
+    command.current_dir(&directory).stderr(fs::File::create(&stderr_path).unwrap());
+    let _cluster = crate::support::Guard::spawn(&mut command);
+
+    let warning = "warning: cannot write the recording of n1: No space left";
+    eventually("the warning", || fs::read_to_string(&stderr_path).unwrap().contains(warning));
+}
