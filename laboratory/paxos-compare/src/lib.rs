@@ -137,7 +137,7 @@ fn run_scenarios(flags: &Run) -> anyhow::Result<ExitCode> {
     let data_directory = planning::data_directory(options).unwrap_or_else(|| flags.out.clone());
     let report_directory = ReportDirectory::open(&flags.out, data_directory)?;
 
-    let Measurements { experiments, conditions, was_interrupted } =
+    let Measurements { experiments, conditions, was_interrupted, save_result } =
         measure_scenarios(plans, options, Some(&report_directory), baseline.as_ref(), print_summary)?;
 
     let report_path = flags.out.join("report.html");
@@ -145,14 +145,16 @@ fn run_scenarios(flags: &Run) -> anyhow::Result<ExitCode> {
         let from_sending = false;
         let scenarios: Vec<_> =
             experiments.iter().map(|experiment| to_json(experiment, from_sending, baseline.as_ref())).collect();
-        let report_path = report_path.display().to_string();
-        say(json!({ "report": report_path, "valid": conditions, "scenarios": scenarios, "stopped": was_interrupted }));
-    } else {
+        let report_path = save_result.is_ok().then(|| report_path.display().to_string());
+        let stopped = was_interrupted || save_result.is_err();
+        say(json!({ "report": report_path, "valid": conditions, "scenarios": scenarios, "stopped": stopped }));
+    } else if save_result.is_ok() {
         for condition in conditions.iter().filter(|condition| !condition.held) {
             say(format_args!("Condition not met: {}: {}", condition.says, condition.found));
         }
         say(format!("\nWrote the report to {}. Its data files are in the same directory.", report_path.display()));
     }
+    save_result?;
     if was_interrupted {
         on_stderr(RESUME_MESSAGE);
     }
@@ -168,6 +170,8 @@ struct Measurements {
     /// The report's validity conditions, such as that the machine was idle. Empty if there is no report.
     conditions: Vec<Claim>,
     was_interrupted: bool,
+    /// An error here has ended the measurements. Report it after printing the results so far.
+    save_result: anyhow::Result<()>,
 }
 
 /// Measures the planned scenarios in turn, and prints each one's results with `print` unless JSON was requested.
@@ -181,10 +185,14 @@ fn measure_scenarios(
     let stop = stop_on_interrupt()?;
     let mut experiments = Vec::new();
     let mut conditions = Vec::new();
+    let mut save_result = Ok(());
 
     for planned in plans {
         let archive = report_directory.map(|directory| &directory.archive);
-        let experiment = planning::execute(planned, options, archive, &stop)?;
+        let experiment = planning::execute(planned, options, archive, &stop);
+        if let Some(archive) = archive {
+            save_result = planning::save(&experiment, archive);
+        }
         if !options.json {
             print(&experiment);
             if let Some(baseline) = baseline {
@@ -194,15 +202,20 @@ fn measure_scenarios(
         experiments.push(experiment);
 
         // Write the report after each scenario, so that the results so far survive if a later scenario fails.
-        if let Some(directory) = report_directory {
-            conditions = directory.write_report(&experiments)?;
+        if let Some(directory) = report_directory
+            && save_result.is_ok()
+        {
+            match directory.write_report(&experiments) {
+                Ok(latest) => conditions = latest,
+                Err(error) => save_result = Err(error),
+            }
         }
-        if stop.load(Relaxed) {
+        if save_result.is_err() || stop.load(Relaxed) {
             break;
         }
     }
 
-    Ok(Measurements { experiments, conditions, was_interrupted: stop.load(Relaxed) })
+    Ok(Measurements { experiments, conditions, was_interrupted: stop.load(Relaxed), save_result })
 }
 
 /// Implements `bench compare`, which measures the given protocols in one scenario and prints a table. With
@@ -227,7 +240,7 @@ fn compare(
         .transpose()?;
 
     let print_table = |experiment: &Experiment| say(experiment.table(from_sending));
-    let Measurements { experiments, was_interrupted, .. } =
+    let Measurements { experiments, was_interrupted, save_result, .. } =
         measure_scenarios(vec![planned], options, report_directory.as_ref(), baseline.as_ref(), print_table)?;
 
     if options.json {
@@ -235,6 +248,7 @@ fn compare(
             say(to_json(experiment, from_sending, baseline.as_ref()));
         }
     }
+    save_result?;
     if was_interrupted {
         on_stderr(if out_directory.is_some() { RESUME_MESSAGE } else { "Stopped before all runs had finished." });
     }
@@ -250,7 +264,7 @@ fn reproduce(name: &str, expected_file: Option<&Path>, quick: bool, bare: bool) 
     let planned = plan(scenario, &options, None)?;
 
     let stop = stop_on_interrupt()?;
-    let experiment = planning::execute(planned, &options, None, &stop)?;
+    let experiment = planning::execute(planned, &options, None, &stop);
     if stop.load(Relaxed) {
         return Ok(ExitCode::from(UNDECIDED));
     }

@@ -102,13 +102,13 @@ pub(super) fn plan(
 }
 
 /// Executes a plan, showing a progress bar on the terminal. With an `archive` of earlier results, it performs only the
-/// missing runs and then saves the results there.
+/// missing runs.
 pub(super) fn execute(
     (scenario, mut results): Plan,
     options: &ScenarioOptions,
     archive: Option<&Archive>,
     stop: &AtomicBool,
-) -> anyhow::Result<Experiment> {
+) -> Experiment {
     let total_runs = results.points.len() as u64 * results.seeds;
     let progress = bar(&scenario.name, "runs", total_runs, options.json);
     let seeds = options.first_seed..options.first_seed + results.seeds;
@@ -123,17 +123,18 @@ pub(super) fn execute(
 
     // The expected results can't be checked if some runs are missing.
     results.whole &= !stop.load(Relaxed);
-    let experiment = Experiment::new(scenario, results);
+    Experiment::new(scenario, results)
+}
 
-    if let Some(archive) = archive
-        && let Some(moved_to) = archive.save(&experiment).context("cannot save the results")?
-    {
+/// Saves an experiment's results in `archive`.
+pub(super) fn save(experiment: &Experiment, archive: &Archive) -> anyhow::Result<()> {
+    if let Some(moved_to) = archive.save(experiment).context("cannot save the results")? {
         on_stderr(format_args!(
             "The directory contained {} results from different settings or another build. They have been moved to {} \
              and aren't included in the report.",
-            scenario.name,
+            experiment.scenario.name,
             moved_to.display()
         ));
     }
-    Ok(experiment)
+    Ok(())
 }

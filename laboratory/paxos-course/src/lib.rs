@@ -247,28 +247,28 @@ fn check_answer(folder: &LabFolder, lab: &Lab, seed: u64) -> anyhow::Result<(boo
 fn report_verdict(folder: &LabFolder, lab: &Lab, answer: &[u8], verdict: Verdict) -> anyhow::Result<bool> {
     match verdict {
         Verdict::Passed { states } => {
-            folder.record_pass(lab, answer)?;
+            let save_result = folder.record_pass(lab, answer);
             if lab.is_project {
                 project::report_success();
             } else {
                 report_success(folder, lab, states);
             }
-            Ok(true)
+            save_result.map(|()| true)
         }
         Verdict::Failed(failure) => {
-            folder.record_failure(lab, answer)?;
+            let save_result = folder.record_failure(lab, answer);
             if lab.is_project {
                 project::report_failure(folder, &failure)?;
             } else {
                 report_failure(folder, lab, &failure)?;
             }
-            Ok(false)
+            save_result.map(|()| false)
         }
         Verdict::NotCompiled(_) => {
-            folder.record_failure(lab, answer)?;
+            let save_result = folder.record_failure(lab, answer);
             say(NOT_COMPILED_MESSAGE);
             say("note: the grader reads only this file and relies on the starter code's public names and types");
-            Ok(false)
+            save_result.map(|()| false)
         }
     }
 }

@@ -27,7 +27,7 @@ use paxos_torture::maelstrom::Node;
 use serde_json::json;
 use tempfile::TempDir;
 
-use crate::reporting::run_until_failure;
+use crate::reporting::{check_writable, run_until_failure};
 use paxos_play::mutants::mutant_from_flag;
 
 mod cluster;
@@ -63,6 +63,7 @@ pub(crate) fn run(flags: &Maelstrom) -> anyhow::Result<ExitCode> {
 
 /// Tests a cluster with consecutive seeds, stopping at the first run that doesn't pass.
 fn run_seeds(flags: &Maelstrom) -> anyhow::Result<ExitCode> {
+    check_writable(&[flags.history.as_deref()])?;
     let stop = stop_on_interrupt()?;
     run_until_failure((0..flags.runs).map(|run| run_seed(flags, flags.seed.wrapping_add(run), &stop)))
 }
@@ -80,9 +81,7 @@ fn run_seed(flags: &Maelstrom, seed: u64, stop: &AtomicBool) -> anyhow::Result<u
             ));
         }
     };
-    if let Some(file) = &flags.history {
-        save_history(&results.history, file)?;
-    }
+    let save_result = flags.history.as_ref().map(|file| save_history(&results.history, file));
 
     let (verdict, exit_code) = check_results(&results)?;
     let kept_directory = (exit_code != 0).then(|| directory.keep());
@@ -130,6 +129,7 @@ fn run_seed(flags: &Maelstrom, seed: u64, stop: &AtomicBool) -> anyhow::Result<u
         }
     }
 
+    save_result.transpose()?;
     Ok(if exit_code == 0 && stopped_early { UNDECIDED } else { exit_code })
 }
 

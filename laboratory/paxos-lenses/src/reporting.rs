@@ -73,12 +73,19 @@ impl Write for ResultFile {
     }
 }
 
-/// Checks that the parent directories of `files` exist. Call this before creating any of the files, so that a command
-/// doesn't leave one behind when it can't create another.
-pub(crate) fn check_directories(files: &[Option<&Path>]) -> io::Result<()> {
+/// Checks that `files` can be written, without changing them. Call this before any long work and before creating any of
+/// the files, so that a mistyped path neither wastes the work nor leaves another file behind.
+pub(crate) fn check_writable(files: &[Option<&Path>]) -> io::Result<()> {
     for file in files.iter().flatten() {
-        let directory = file.parent().filter(|directory| !directory.as_os_str().is_empty());
-        fs::metadata(directory.unwrap_or(Path::new("."))).map_err(add_path_to_error(file))?;
+        let result = if file.is_file() || file.is_dir() {
+            File::options().append(true).open(file).map(drop)
+        } else if file.symlink_metadata().is_ok() {
+            Ok(()) // this may be a pipe, whose reader would see the end of the file if it were opened and closed
+        } else {
+            let directory = file.parent().filter(|directory| !directory.as_os_str().is_empty());
+            tempfile::tempfile_in(directory.unwrap_or(Path::new("."))).map(drop)
+        };
+        result.map_err(add_path_to_error(file))?;
     }
     Ok(())
 }

@@ -230,7 +230,7 @@ impl<Q: Value + Display + FromStr<Err: Display>> Simulation<'_, Q> {
         let SimOptions { seed: first_seed, runs, nodes, json, ref trace, ref record, .. } = *self.options;
         let new_world = || World::new(Setting::new(self.quorums), |id| new_process(id, self.quorums));
 
-        reporting::check_directories(&[trace.as_deref(), record.as_deref()])?;
+        reporting::check_writable(&[trace.as_deref(), record.as_deref(), self.options.save.as_deref()])?;
         let trace_file = trace.as_deref().map(ResultFile::create).transpose()?;
         let mut trace_writer = trace_file.map(|file| Trace::new(file, NodeSet::first(nodes)));
 

@@ -33,10 +33,12 @@ use self::{
     report::Report,
     totals::{OutputFiles, SeedResults, Totals},
 };
+use crate::reporting::check_writable;
 
 /// Runs the seeds, shrinks and saves the first failing run if there is one, and prints the report.
 pub(crate) fn run(flags: &Sweep) -> anyhow::Result<ExitCode> {
     let plan = plan_from_flags(flags)?;
+    check_writable(&[flags.out.as_deref(), flags.script.as_deref()])?;
 
     let (sweep_first_seed, _) = flags.seeds;
     let (first_seed, end_seed) = shard_range(flags.seeds, flags.shard);
@@ -44,11 +46,15 @@ pub(crate) fn run(flags: &Sweep) -> anyhow::Result<ExitCode> {
     let stop = progress::stop_on_interrupt()?;
     let files =
         OutputFiles { history: flags.history.as_deref(), trace: flags.trace.as_deref(), first_seed: sweep_first_seed };
-    let totals = run_seeds(&plan, (first_seed, end_seed), &files, (flags.jobs, flags.json), &stop)?;
+    let mut totals = run_seeds(&plan, (first_seed, end_seed), &files, (flags.jobs, flags.json), &stop)?;
     let seconds = started_at.elapsed().as_secs_f64();
 
+    // A file that can't be written fails the command, but only after the verdict has been printed.
+    let mut save_result = totals.finish().map_err(anyhow::Error::from);
     let failure = match &totals.violation {
-        Some((seed, violation)) => Some(shrink_and_save(flags, &plan.combination_for(*seed), violation, &stop)?),
+        Some((seed, violation)) => {
+            Some(shrink_and_save(flags, &plan.combination_for(*seed), violation, &stop, &mut save_result)?)
+        }
         None => None,
     };
 
@@ -88,9 +94,10 @@ pub(crate) fn run(flags: &Sweep) -> anyhow::Result<ExitCode> {
     };
 
     if let Some(file) = &flags.out {
-        report.write(file)?;
+        save_result = save_result.and(report.write(file));
     }
     report.print(flags.json)?;
+    save_result?;
     Ok(report.exit_code())
 }
 
@@ -124,6 +131,8 @@ fn sample_sizes(plan: &Plan, select_size: fn(Combination) -> u8) -> BTreeSet<u8>
 
 /// Runs the seeds in `first_seed..end_seed` on `jobs` threads (by default, one per core), until all are done, one fails
 /// or `stop` is set. A run that has started is always finished. `json` hides the progress bar.
+///
+/// A failure to write one of the `files` also ends the sweep. The caller must check for it with [`Totals::finish`].
 pub(crate) fn run_seeds(
     plan: &Plan,
     (first_seed, end_seed): (u64, u64),
@@ -167,22 +176,19 @@ pub(crate) fn run_seeds(
         }
         drop(sender);
 
-        let mut write_result = Ok(());
         for (seed, result) in receiver {
-            write_result = totals.add(seed, result);
+            totals.add(seed, result);
             lowest_pending_seed.store(totals.next_seed, Relaxed);
             bar.set_message(format!(", {} s simulated", totals.simulated_ms / 1_000));
             bar.inc(1);
-            if write_result.is_err() || totals.violation.is_some() {
+            if totals.write_error.is_some() || totals.violation.is_some() {
                 break;
             }
         }
         lowest_pending_seed.store(u64::MAX, Relaxed); // release any workers that are waiting
-        write_result
-    })?;
+    });
 
     bar.finish_and_clear();
-    totals.finish()?;
     Ok(totals)
 }
 

@@ -23,7 +23,7 @@ use paxos_quick::{
 use paxos_server::cluster::{Events, Interrupted, LocalCluster};
 use paxos_torture::{Combination, Facts, Plan, Run, Verdict};
 
-use crate::trace::check_recorded_runs;
+use crate::{reporting::check_writable, trace::check_recorded_runs};
 
 /// Starts a local cluster, runs the clients and the faults, and reports the verdict.
 pub(crate) fn run(flags: &Torture) -> anyhow::Result<ExitCode> {
@@ -58,6 +58,8 @@ pub(crate) fn run(flags: &Torture) -> anyhow::Result<ExitCode> {
         cluster.record = Some(record_directory.clone());
     }
 
+    check_writable(&[flags.history.as_deref()])?; // the file may be in one of the directories above
+
     let bar = styled_bar("{spinner} {bar:30} {pos}/{len} s  {msg}", flags.seconds, flags.json);
     let run_files = cluster.runs();
     let event_bar = bar.clone();
@@ -88,15 +90,17 @@ pub(crate) fn run(flags: &Torture) -> anyhow::Result<ExitCode> {
             ))
         }
         Ok(mut facts) => {
+            let mut save_result = Ok(());
             if let Some(record_directory) = &flags.trace {
                 let started_at = Instant::now();
                 bar.set_message("replaying the nodes' recorded runs");
-                let replay_result = check_recorded_runs(run_files, record_directory);
+                let replay_result = check_recorded_runs(run_files, record_directory, &mut save_result);
                 facts.replay_result = Some(replay_result.map_err(|error| format!("{error:#}")));
                 facts.elapsed += started_at.elapsed();
             }
             bar.finish_and_clear();
-            report_verdict(flags, &facts, directory, &selection)
+            let exit_code = report_verdict(flags, &facts, directory, &selection)?;
+            save_result.map(|()| exit_code)
         }
     }
 }
@@ -199,9 +203,8 @@ fn report_verdict(
         }
     }
 
-    if let Some(file) = &flags.history {
-        save_history(&facts.load_results.history, file)?;
-    }
+    // If this fails, the files of a failed run must still be kept.
+    let save_result = flags.history.as_ref().map(|file| save_history(&facts.load_results.history, file));
 
     if flags.keep.is_some() || verdict.exit_code() != 0 {
         let kept_directory = directory.keep();
@@ -224,6 +227,8 @@ fn report_verdict(
             say(format_args!("To check the history again: {} judge {}", called(), quoted(&history_path)));
         }
     }
+
+    save_result.transpose()?;
     Ok(ExitCode::from(verdict.exit_code()))
 }
 

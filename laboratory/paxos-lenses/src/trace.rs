@@ -116,8 +116,13 @@ fn check_convertible(flags: &TraceCommand, header: &Header) -> anyhow::Result<()
 ///
 /// # Errors
 ///
-/// Fails if the runs can't be read or replayed, if they violate a rule, or if the trace can't be written.
-pub(crate) fn check_recorded_runs(run_files: Vec<PathBuf>, directory: &Path) -> anyhow::Result<String> {
+/// Fails if the runs can't be read or replayed, or if they violate a rule. A trace that can't be written says nothing
+/// about the runs, so that error goes into `save_result` instead.
+pub(crate) fn check_recorded_runs(
+    run_files: Vec<PathBuf>,
+    directory: &Path,
+    save_result: &mut anyhow::Result<()>,
+) -> anyhow::Result<String> {
     let total_bytes: u64 =
         run_files.iter().filter_map(|file| fs::metadata(file).ok()).map(|metadata| metadata.len()).sum();
 
@@ -141,7 +146,8 @@ pub(crate) fn check_recorded_runs(run_files: Vec<PathBuf>, directory: &Path) -> 
 
     if format == OutputFormat::Tla {
         let trace_file = directory.join(TRACE_FILE_NAME);
-        fs::write(&trace_file, &output).with_context(|| format!("cannot write {}", trace_file.display()))?;
+        *save_result =
+            fs::write(&trace_file, &output).with_context(|| format!("cannot write {}", trace_file.display()));
     }
     if !violated.is_empty() {
         let names: Vec<_> = violated.iter().map(ToString::to_string).collect();

@@ -316,11 +316,8 @@ impl Nemesis {
         self.check_recovery();
 
         match self.supervisor.next_event(deadline)? {
-            // An incomplete recording would fail its replay, although the store has done nothing wrong.
-            Some(Event::Printed { line, .. }) if let Some(message) = line["recording_error"].as_str() => {
-                anyhow::bail!("{message}");
-            }
-            None | Some(Event::Printed { .. }) => {}
+            None => {}
+            Some(event @ Event::Printed { .. }) => check_recording(&event)?,
             Some(Event::Interrupted) => self.interrupt_count += 1,
             Some(Event::Ready { node, .. }) => {
                 self.ready_nodes.insert(node);
@@ -470,6 +467,17 @@ fn peak_memory_bytes(pid: u32) -> Option<u64> {
 
 /// The exit code of a node that stops because of an error.
 const ERROR_EXIT_CODE: i32 = 4;
+/// Fails if `event` reports that a node's recording was cut off. Its replay would otherwise fail a check, although the
+/// store has done nothing wrong.
+pub(super) fn check_recording(event: &Event) -> anyhow::Result<()> {
+    if let Event::Printed { line, .. } = event
+        && let Some(message) = line["recording_error"].as_str()
+    {
+        anyhow::bail!("{message}");
+    }
+    Ok(())
+}
+
 /// A checkpoint threshold that no log ever reaches, which disables compaction. Recorded runs need this, because a
 /// recording doesn't show the contents of a checkpoint. Other runs use 1 MiB, so that nodes compact their logs while
 /// faults are being injected.

@@ -236,6 +236,9 @@ impl Run {
         let violations =
             killed_nodes.into_iter().map(|node| format!("{node} did not stop when asked to and had to be killed"));
         self.nemesis.observations.violations.extend(violations);
+        while let Some(event) = self.nemesis.supervisor.next_event(Instant::now())? {
+            crate::nemesis::check_recording(&event)?;
+        }
         self.nemesis.collect_final_observations();
 
         load_results.history.extend(final_results.history);

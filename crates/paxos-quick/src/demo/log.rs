@@ -86,15 +86,15 @@ impl StoreDemo {
 
         let verdict = Verdict::check(&report);
         let mut screen = Screen::new(false); // the verdict is printed even with `--quiet`
-        if let Some(path) = directory.path_if_kept() {
-            save_history(&report.history, &path.join("history.ndjson"))?;
-        }
-
         if self.json {
             screen.print_line(&verdict.to_json(&report).to_string())?;
         } else {
             verdict.show(&report, &mut screen)?;
-            if let Some(path) = directory.path_if_kept() {
+        }
+
+        if let Some(path) = directory.path_if_kept() {
+            save_history(&report.history, &path.join("history.ndjson"))?;
+            if !self.json {
                 let location = path.display().to_string();
                 let program = called();
                 screen

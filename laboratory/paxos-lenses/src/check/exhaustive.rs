@@ -86,6 +86,7 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> ExhaustiveSearch<
             ..self.bounds.clone()
         };
         let limits = search_limits(flags)?;
+        reporting::check_writable(&[flags.save.as_deref()])?;
 
         let status_line = StatusLine::new("checking", flags.json);
         let on_progress = |progress: &_| status_line.show_progress(progress);

@@ -126,6 +126,7 @@ pub(super) fn check_claims(flags: &Claims) -> anyhow::Result<ExitCode> {
         return Ok(ExitCode::SUCCESS);
     }
 
+    crate::reporting::check_writable(&[flags.update.as_deref()])?;
     print_table_header(flags);
     let stop = progress::stop_on_interrupt()?;
     let limits = Limits { threads: flags.threads.count(), stop, ..Limits::default() };
@@ -133,6 +134,7 @@ pub(super) fn check_claims(flags: &Claims) -> anyhow::Result<ExitCode> {
     let mut rows = Vec::new();
     let mut any_mismatch = false;
     let mut any_undecided = false;
+    let mut update_result = Ok(());
     for claim in claims {
         if limits.stop.load(Ordering::Relaxed) {
             any_undecided = true;
@@ -148,7 +150,7 @@ pub(super) fn check_claims(flags: &Claims) -> anyhow::Result<ExitCode> {
         // This is `None` if the search was interrupted or reached a limit.
         let is_confirmed = claim.is_confirmed_by(&report);
         if let (Some(file), Some(true)) = (&flags.update, is_confirmed) {
-            update_markdown_row(file, &claim, &report.progress)?;
+            update_result = update_result.and(update_markdown_row(file, &claim, &report.progress));
         }
         any_mismatch |= is_confirmed == Some(false);
         any_undecided |= is_confirmed.is_none();
@@ -162,6 +164,7 @@ pub(super) fn check_claims(flags: &Claims) -> anyhow::Result<ExitCode> {
         say(format_args!("To rerun a single search: {} check claims NAME", called()));
     }
 
+    update_result?;
     if any_mismatch {
         Ok(ExitCode::from(1))
     } else if any_undecided {

@@ -36,8 +36,12 @@ pub(super) fn run(flags: &Kv) -> anyhow::Result<ExitCode> {
 
     let stop = progress::stop_on_interrupt()?;
     let jobs = None; // use all cores
-    let totals = run_seeds(&plan, seeds, &files, (jobs, flags.json), &stop)?;
-    Ok(ExitCode::from(print_results(flags, &totals)))
+    let mut totals = run_seeds(&plan, seeds, &files, (jobs, flags.json), &stop)?;
+
+    let save_result = totals.finish();
+    let exit_code = print_results(flags, &totals);
+    save_result?;
+    Ok(ExitCode::from(exit_code))
 }
 
 /// Prints the results and returns the exit code.

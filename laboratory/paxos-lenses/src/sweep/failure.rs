@@ -7,12 +7,12 @@ use std::{
     sync::atomic::{AtomicBool, Ordering::Relaxed},
 };
 
-use anyhow::Context as _;
+use anyhow::anyhow;
 use paxos_judge::{Verdict, write_history};
 use paxos_models::simulated;
 use paxos_quick::{
     flags::sweep::Sweep,
-    output::{called, say},
+    output::{called, on_stderr, say},
 };
 use paxos_sim::timed::Violation;
 use paxos_sweep::{Combination, ExtraOutputs};
@@ -22,11 +22,15 @@ use crate::reporting::StatusLine;
 
 /// Shrinks the failing run of `original` (the service, features and faults that the seed selected), and saves its
 /// script and client history where they are useful. Returns the details for the sweep's report.
+///
+/// If the file that the user asked for can't be written, the error goes into `save_result`. Any other file that can't be
+/// written only causes a warning.
 pub(super) fn shrink_and_save(
     flags: &Sweep,
     original: &Combination,
     violation: &Violation,
     stop: &AtomicBool,
+    save_result: &mut anyhow::Result<()>,
 ) -> anyhow::Result<Broken> {
     let status_line = StatusLine::new("shrinking the failing run", flags.json);
     let mut attempt_count = 0;
@@ -56,9 +60,20 @@ pub(super) fn shrink_and_save(
 
     let default_file = || PathBuf::from(format!("{}-{}.script", original.protocol, original.seed));
     let file = flags.script.clone().unwrap_or_else(default_file);
+    let mut save = |path: &Path, bytes: &[u8]| {
+        let Err(error) = fs::write(path, bytes) else { return Some(path.display().to_string()) };
+        let message = format!("cannot write {}: {error}", path.display());
+        if flags.script.as_deref() == Some(path) {
+            *save_result = Err(anyhow!(message));
+        } else {
+            on_stderr(format_args!("warning: {message}\nhelp: choose another location with --save FILE"));
+        }
+        None
+    };
+
     let mut script_path = None;
     if let Some(text) = script_text {
-        script_path = Some(write_file(&file, text.as_bytes())?);
+        script_path = save(&file, text.as_bytes());
         // Print the script too, unless it is too long to read in a terminal.
         if !flags.json && text.lines().count() <= MAX_PRINTED_LINES {
             say(text);
@@ -69,7 +84,7 @@ pub(super) fn shrink_and_save(
     // if the user asked for a file.
     if flags.script.is_some() && !outcome.steps.is_empty() {
         let text = format!("To reproduce the failure: {reproduce_command}\n{}\n", outcome.steps.join("\n"));
-        write_file(&file, text.as_bytes())?;
+        save(&file, text.as_bytes());
     }
 
     // Save the client history only if it shows the violation. Some violations are invisible to clients, for example if
@@ -78,7 +93,7 @@ pub(super) fn shrink_and_save(
     if let Ok(Verdict::NotLinearizable(_)) = simulated::check_history(&outcome.calls) {
         let mut bytes = Vec::new();
         write_history(&outcome.calls, &mut bytes)?;
-        history_path = Some(write_file(&file.with_extension("history"), &bytes)?);
+        history_path = save(&file.with_extension("history"), &bytes);
     }
 
     Ok(Broken {
@@ -90,12 +105,6 @@ pub(super) fn shrink_and_save(
         history: history_path,
         steps: outcome.steps,
     })
-}
-
-/// Writes `bytes` to `file` and returns its path as text, for the report.
-fn write_file(file: &Path, bytes: &[u8]) -> anyhow::Result<String> {
-    fs::write(file, bytes).with_context(|| format!("cannot write {}", file.display()))?;
-    Ok(file.display().to_string())
 }
 
 /// Longer scripts are saved but not printed.

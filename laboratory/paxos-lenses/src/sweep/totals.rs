@@ -15,7 +15,7 @@ use paxos_sim::{
 };
 use paxos_sweep::{Combination, ExtraOutputs, Outcome};
 
-use crate::reporting::{ResultFile, check_directories};
+use crate::reporting::{ResultFile, check_writable};
 
 /// The optional files that receive the client histories and traces of all runs.
 pub(crate) struct OutputFiles<'a> {
@@ -79,6 +79,8 @@ pub(crate) struct Totals {
     pending: BTreeMap<u64, SeedResults>,
     history_file: Option<ResultFile>,
     trace_file: Option<ResultFile>,
+    /// The first error from writing one of the files.
+    pub(super) write_error: Option<io::Error>,
 }
 
 impl Totals {
@@ -86,7 +88,7 @@ impl Totals {
     /// the trace's header.
     pub(crate) fn new(first_seed: u64, nodes: u8, files: &OutputFiles<'_>) -> io::Result<Self> {
         let OutputFiles { history, trace, .. } = *files;
-        check_directories(&[history, trace])?;
+        check_writable(&[history, trace])?;
 
         let history_file = history.map(ResultFile::create).transpose()?;
         let trace_file = match trace {
@@ -98,7 +100,7 @@ impl Totals {
     }
 
     /// Adds a seed's results, or buffers them until the results of all lower seeds have been added.
-    pub(crate) fn add(&mut self, seed: u64, results: SeedResults) -> io::Result<()> {
+    pub(crate) fn add(&mut self, seed: u64, results: SeedResults) {
         self.pending.insert(seed, results);
 
         while self.violation.is_none()
@@ -110,21 +112,24 @@ impl Totals {
                 *self.named_counters.entry(counter).or_default() += count;
             }
 
-            if let Some(file) = &mut self.history_file {
-                file.write_all(&history)?;
-            }
-            if let Some(file) = &mut self.trace_file {
-                file.write_all(&outcome.trace)?;
+            for (file, bytes) in [(&mut self.history_file, &history), (&mut self.trace_file, &outcome.trace)] {
+                if let Some(file) = file
+                    && let Err(error) = file.write_all(bytes)
+                {
+                    self.write_error.get_or_insert(error);
+                }
             }
 
             self.violation = outcome.violation.map(|violation| (self.next_seed, violation));
             self.next_seed += 1;
         }
-        Ok(())
     }
 
-    /// Flushes the output files. Call this after the last run.
+    /// Flushes the output files, and fails if any write has failed. Call this after the last run.
     pub(crate) fn finish(&mut self) -> io::Result<()> {
+        if let Some(error) = self.write_error.take() {
+            return Err(error);
+        }
         for file in [&mut self.history_file, &mut self.trace_file].into_iter().flatten() {
             file.flush()?;
         }
