@@ -44,7 +44,12 @@ pub(super) fn write_file(path: &Path, contents: impl AsRef<[u8]>) -> anyhow::Res
 pub(super) fn create_file(path: &Path, contents: impl AsRef<[u8]>) -> anyhow::Result<()> {
     let context = || format!("cannot create {}", path.display());
     fs::create_dir_all(path.parent().unwrap_or(path)).with_context(context)?;
-    File::create_new(path).and_then(|mut file| file.write_all(contents.as_ref())).with_context(context)
+
+    let result = File::create_new(path).with_context(context)?.write_all(contents.as_ref());
+    if result.is_err() {
+        _ = fs::remove_file(path); // a retry would mistake the incomplete file for the student's work
+    }
+    result.with_context(context)
 }
 
 /// Writes a file only if its contents differ, because a new modification time would make cargo rebuild.
