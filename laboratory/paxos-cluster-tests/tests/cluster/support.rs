@@ -40,7 +40,10 @@ pub(crate) fn run_with_retries(command: &mut Command) -> (i32, String, String) {
     let deadline = Deadline::after(WAIT_LIMIT);
     loop {
         let (code, stdout, stderr) = run(command);
-        if code != EXIT_FAILURE || deadline.has_passed() {
+        // Unlike a write, a leadership transfer can be repeated when its outcome is unknown.
+        let may_retry =
+            code == EXIT_FAILURE || (code == EXIT_UNKNOWN && command.get_args().any(|word| word == "transfer"));
+        if !may_retry || deadline.has_passed() {
             return (code, stdout, stderr);
         }
         deadline.pause();
