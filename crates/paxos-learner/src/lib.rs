@@ -82,11 +82,14 @@
 //!
 //! `AcceptAll` and `AcceptedAll` are batched forms of `Accept` and `Accepted` that cover consecutive slots.
 //!
-//! The learner doesn't start fetching by itself. Call [`fetch`](multi::Learner::fetch) when
-//! [`is_behind`](multi::Learner::is_behind) returns true. The learner then requests one *page* of values after another
-//! until it has caught up. Because messages can be lost, also call [`fetch_again`](multi::Learner::fetch_again) at
-//! regular intervals, and create the learner [`with_loss_detection`](multi::Learner::with_loss_detection). Without that
-//! option, every lost value stalls the transfer until a timeout, and the timeouts keep growing.
+//! The learner doesn't start fetching by itself. Call [`fetch_again`](multi::Learner::fetch_again) at regular
+//! intervals, such as on each heartbeat. If the learner is behind, it then requests one *page* of values after another
+//! until it has caught up, and retries the requests that were lost. Call [`fetch`](multi::Learner::fetch) only to
+//! switch to another node, such as a new leader. Calling it whenever [`is_behind`](multi::Learner::is_behind) returns
+//! true would request values that are still in flight.
+//!
+//! Create the learner [`with_loss_detection`](multi::Learner::with_loss_detection). Without that option, every lost
+//! value stalls the transfer until a timeout, and the timeouts keep growing.
 //!
 //! # Heartbeats
 //!

@@ -29,7 +29,8 @@ pub enum Message<V> {
     Accept {
         /// The ballot in which the proposer was elected.
         ballot: Ballot,
-        /// The proposed value. No other value is ever proposed in this ballot.
+        /// The proposed value. No other value is ever proposed in this ballot, unless it is the fast ballot of Fast
+        /// Paxos, in which any node may propose without being elected.
         value: V,
     },
     /// Phase 2b, acceptor → proposer: "I have voted for this value." The votes are counted by the learner on the

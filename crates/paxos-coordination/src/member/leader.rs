@@ -2,7 +2,8 @@
 //! of those clients, the leader orders writes, confirms reads and renews leases. It does so by *submitting* requests to
 //! its own `paxos-kv` service, each with a *token* that identifies the reply.
 //!
-//! The leader doesn't send a message when it rejects a request, because the relaying node will retry anyway.
+//! The leader usually doesn't send a message when it rejects a request, because the relaying node will retry anyway.
+//! The exception is `SessionExpired`, which the relaying node must hear about so that it can open a new session.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 use core::mem::take;
