@@ -91,7 +91,9 @@ pub(crate) fn run(flags: &Torture) -> anyhow::Result<ExitCode> {
         }
         Ok(mut facts) => {
             let mut save_result = Ok(());
-            if let Some(record_directory) = &flags.trace {
+            if let Some(error) = &facts.observations.recording_error {
+                save_result = Err(anyhow!("{error}\nnote: the verdict doesn't include a replay of the recordings"));
+            } else if let Some(record_directory) = &flags.trace {
                 let started_at = Instant::now();
                 bar.set_message("replaying the nodes' recorded runs");
                 let replay_result = check_recorded_runs(run_files, record_directory, &mut save_result);

@@ -382,6 +382,11 @@ mod tests {
         let run_file = directory.path().join("n1.run");
         fs::write(&run_file, "1234").unwrap();
 
-        assert!(check_recorded_runs(vec![run_file], directory.path()).unwrap_err().to_string().contains("n1.run"));
+        assert!(
+            check_recorded_runs(vec![run_file], directory.path(), &mut Ok(()))
+                .unwrap_err()
+                .to_string()
+                .contains("n1.run")
+        );
     }
 }

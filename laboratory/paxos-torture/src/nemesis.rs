@@ -84,6 +84,8 @@ pub struct Observations {
     pub peak_memory: BTreeMap<NodeId, u64>,
     /// One line of text for each fault or other event.
     pub events: Vec<String>,
+    /// Why a node's recording was cut off, if that happened. The recordings then can't be replayed.
+    pub recording_error: Option<String>,
     /// The number of write-ahead logs that were corrupted.
     pub corrupted_logs: u64,
     /// How many corrupted logs were rejected with an error that gave the file and the offset.
@@ -317,7 +319,7 @@ impl Nemesis {
 
         match self.supervisor.next_event(deadline)? {
             None => {}
-            Some(event @ Event::Printed { .. }) => check_recording(&event)?,
+            Some(event @ Event::Printed { .. }) => self.note_recording_error(&event),
             Some(Event::Interrupted) => self.interrupt_count += 1,
             Some(Event::Ready { node, .. }) => {
                 self.ready_nodes.insert(node);
@@ -329,6 +331,16 @@ impl Nemesis {
             Some(Event::Ended { node, status }) => self.on_node_exit(node, status)?,
         }
         Ok(())
+    }
+
+    /// If `event` reports that a recording was cut off, notes the error and lets later processes run without one.
+    pub(super) fn note_recording_error(&mut self, event: &Event) {
+        if let Event::Printed { line, .. } = event
+            && let Some(message) = line["recording_error"].as_str()
+        {
+            self.observations.recording_error = Some(message.to_owned());
+            self.supervisor.cluster.record = None;
+        }
     }
 
     /// Handles the exit of a node that the nemesis didn't kill. Records a violation unless the node had a valid reason.
@@ -467,17 +479,6 @@ fn peak_memory_bytes(pid: u32) -> Option<u64> {
 
 /// The exit code of a node that stops because of an error.
 const ERROR_EXIT_CODE: i32 = 4;
-/// Fails if `event` reports that a node's recording was cut off. Its replay would otherwise fail a check, although the
-/// store has done nothing wrong.
-pub(super) fn check_recording(event: &Event) -> anyhow::Result<()> {
-    if let Event::Printed { line, .. } = event
-        && let Some(message) = line["recording_error"].as_str()
-    {
-        anyhow::bail!("{message}");
-    }
-    Ok(())
-}
-
 /// A checkpoint threshold that no log ever reaches, which disables compaction. Recorded runs need this, because a
 /// recording doesn't show the contents of a checkpoint. Other runs use 1 MiB, so that nodes compact their logs while
 /// faults are being injected.

@@ -237,7 +237,7 @@ impl Run {
             killed_nodes.into_iter().map(|node| format!("{node} did not stop when asked to and had to be killed"));
         self.nemesis.observations.violations.extend(violations);
         while let Some(event) = self.nemesis.supervisor.next_event(Instant::now())? {
-            crate::nemesis::check_recording(&event)?;
+            self.nemesis.note_recording_error(&event);
         }
         self.nemesis.collect_final_observations();
 
