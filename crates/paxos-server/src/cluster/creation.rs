@@ -14,6 +14,7 @@ use std::{
 };
 
 use anyhow::{Context, anyhow, bail};
+use paxos_host::start::RESTORE_DIRECTORY;
 use paxos_node::{
     Identity, Key, KnownNodes, Store, StoreError, create_directory, free_addresses, private_file, sync_directory,
 };
@@ -303,14 +304,11 @@ fn remove_unfinished_cluster(directory: &Path) -> anyhow::Result<()> {
     Ok(fs::remove_file(directory.join(MARKER_FILE))?)
 }
 
-/// Whether a node's log is missing, or holds only what creating or restoring a cluster puts there.
+/// Whether a node's directory holds only what creating or restoring a cluster puts there.
 fn is_unused(data_directory: &Path, is_restore: bool) -> anyhow::Result<bool> {
-    if !data_directory.join("wal").try_exists()? {
-        return Ok(true);
-    }
     let Some(identity) = Identity::of_log(data_directory) else {
-        // Either the program was killed before it wrote the identity, or the log was damaged later.
-        return Ok(!KnownNodes::exist_in(data_directory));
+        // The log was either never written, or was damaged or moved after the node had run.
+        return Ok(!KnownNodes::exist_in(data_directory) || data_directory.join(RESTORE_DIRECTORY).exists());
     };
 
     if is_restore {

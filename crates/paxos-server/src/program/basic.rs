@@ -5,6 +5,7 @@ use std::{ops::RangeInclusive, process::ExitCode, time::Duration};
 
 use clap::Arg;
 use paxos_catalogue::{Decision, ENTRIES, Make, Options, Purpose, Visitor, enter};
+use paxos_host::start::RESTORE_DIRECTORY;
 use paxos_messages::single::{Output, Request, Timer};
 use paxos_node::{KnownNodes, Leases, Matching, Origin, Store, known_nodes};
 use paxos_quorums::Rule;
@@ -120,6 +121,12 @@ impl Visitor<Decree> for SingleDecreeNode {
         // A directory without a log belongs to a new node, unless it contains the known-nodes file, which shows that
         // the node has run before.
         let is_new = !data_dir.join("wal").exists();
+        if is_new && data_dir.join(RESTORE_DIRECTORY).exists() {
+            return Err(NodeError::ForeignData(format!(
+                "{} contains the unfinished restore of a store\nhelp: use another directory",
+                data_dir.display()
+            )));
+        }
         if is_new && KnownNodes::exist_in(data_dir) {
             let data_dir = data_dir.display();
             let message = format!("{id} has lost its log: {data_dir} contains the node's other files, but no log");

@@ -1,9 +1,9 @@
 //! Opens a store node's log on disk, summarises it for the startup logic, and removes it if it turns out to be unused.
 
-use std::time::SystemTime;
+use std::{fs, time::SystemTime};
 
 use paxos_catalogue::StoreNode;
-use paxos_host::start::{OpenedData, data::Records};
+use paxos_host::start::{OpenedData, RESTORE_DIRECTORY, data::Records};
 use paxos_node::{Beginning, KnownNodes, NodeData};
 
 use crate::{NodeError, node::target::advice_for, operator::readiness::last_write, start::host::Host};
@@ -34,6 +34,12 @@ impl<R: StoreNode> OpenLog<R> {
                     }
                 })?;
         data.store = data.store.long_past(settings.config.checkpoint_past); // the size that triggers compaction
+
+        // A restore may have been killed just after it had installed the log. If its directory stayed, a later loss of
+        // the log would look like a restore that can be repeated. Usually neither of these paths exists.
+        let staging = settings.data_dir.join(RESTORE_DIRECTORY);
+        _ = fs::remove_file(staging.join("lock"));
+        _ = fs::remove_dir(staging);
 
         Ok(Self { data, last_write, was_connected: KnownNodes::exist_in(&settings.data_dir) })
     }
