@@ -25,8 +25,11 @@
 //!     node: paxos_server::Node,
 //! }
 //!
-//! fn main() -> anyhow::Result<ExitCode> {
-//!     Program::parse().node.run()
+//! fn main() -> ExitCode {
+//!     Program::parse().node.run().unwrap_or_else(|error| {
+//!         eprintln!("error: {error:#}");
+//!         ExitCode::from(4)
+//!     })
 //! }
 //! ```
 //!
