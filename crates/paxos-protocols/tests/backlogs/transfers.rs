@@ -67,6 +67,20 @@ fn a_raft_snapshot_transfer_survives_either_node_crashing() {
     assert_transfer_survives_a_crash::<Raft>();
 }
 
+/// A Multi-Paxos node stays with its snapshot's sender after an election, but must soon give up on one that has crashed.
+#[test]
+fn a_slow_transfer_switches_to_another_sender_after_a_crash() {
+    for seed in 0..5 {
+        let mut cluster = start_snapshot_transfer::<MultiPaxos>([Tuning::SHIPPED; 3], seed);
+        cluster.link.transmit_time = 50;
+        cluster.run_for(300);
+        cluster.running.remove(&N1);
+
+        // Sending the snapshot takes 3 s, and the crashed node's queue drains first.
+        await_snapshot(&mut cluster, 10_000, &format!("slow link, seed {seed}"));
+    }
+}
+
 /// Returns the tunings of two clusters in the middle of a rolling upgrade. Upgraded nodes detect a lost message as soon
 /// as a later one overtakes it. Only the leader does so in the first cluster, and only the followers do in the second.
 fn rolling_upgrade_tunings() -> [[Tuning; 3]; 2] {

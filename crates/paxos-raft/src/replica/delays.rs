@@ -81,7 +81,7 @@ impl<V: Value> Replica<V> {
 /// The follower's side.
 impl<V: Value> Replica<V> {
     /// Keeps a copy of `message`, which must belong to the current term, if it has commands beyond a gap in the log. A
-    /// new leader's no-op isn't kept, because it is a probe rather than a sign of reordering.
+    /// no-op isn't kept, because it is usually a new leader's probe, after which the leader backs up anyway.
     #[inline]
     pub(crate) fn keep_if_early(&mut self, from: NodeId, message: &Message<V>) {
         let (Message::AppendEntries { before, entry: Some((_, Entry::Command(_))), .. }
@@ -96,7 +96,8 @@ impl<V: Value> Replica<V> {
         // A leader with the same window never pipelines further ahead than this, even with batches.
         let max_distance = self.max_entries_in_flight().saturating_mul(2);
         if before.end.0 - self.log.end().0 <= max_distance {
-            self.delays.early_messages.insert(before.end, (from, message.clone()));
+            // A retransmitted entry must not replace a whole batch that starts in the same slot.
+            self.delays.early_messages.entry(before.end).or_insert_with(|| (from, message.clone()));
         }
     }
 
