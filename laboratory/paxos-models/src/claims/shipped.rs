@@ -27,6 +27,7 @@ pub fn shipped() -> Vec<Claim> {
     // A new Raft leader appends an entry of its own, so this search doesn't need a command.
     let raft_reads = in_order(&[(1, Campaign), (1, Read(1)), (2, Campaign), (1, Read(2))]);
     let command_read_and_crash = with_one_crash(3, in_order(&[(1, Campaign), (1, Propose('a')), (1, Read(1))]));
+    let reordered_commands = in_order(&[(1, Campaign), (1, Propose('a')), (1, Propose('b')), (2, Campaign)]);
     let member_change = in_order(&[(1, Campaign), (1, Propose('X')), (2, Read(1))]);
     let raft_change_requests = [(1, Campaign), (1, Propose("members 1: n2".to_owned())), (1, Read(1)), (2, Campaign)];
     let raft_member_change = Bounds { ahead: 1, ..request_bounds(&raft_change_requests) };
@@ -46,6 +47,8 @@ pub fn shipped() -> Vec<Claim> {
         claim("shipped-raft-crash-short", three_with_crash, Raft(command_read_and_crash), 35_916)
             .about("3-node Raft: 1 leader, 1 command, 1 read, 1 crash *")
             .max_depth(16),
+        claim("shipped-raft-order-short", short_setting(majority(2)), Raft(reordered_commands), 1)
+            .about("2-node Raft: 2 leaders, 2 commands that can overtake each other *"),
         claim(
             "shipped-raft-members-short",
             short_crash_setting(majority(2)),
