@@ -11,8 +11,8 @@ use crate::local::{Local, transcript::run_transcript_in};
 const STORED_FILES_PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stored");
 
 /// Each format version, with the protocols whose format was introduced or changed in it.
-const FORMAT_VERSIONS: [(&str, &[&str]); 2] =
-    [("v1", &["multi", "raft", "basic", "fast", "cas"]), ("v2", &["multi", "raft"])];
+const FORMAT_VERSIONS: [(&str, &[&str]); 3] =
+    [("v1", &["multi", "raft", "basic", "fast", "cas"]), ("v2", &["multi", "raft"]), ("v3", &[])];
 
 /// Copies a cluster's directory and assigns free local ports to its nodes.
 fn copy_cluster(source_directory: &Path, destination_directory: &Path) {
@@ -57,4 +57,11 @@ fn a_stored_cluster_still_has_all_its_keys() {
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn stored_runs_traces_and_histories_can_be_read() {
     run_transcript_in(tempfile::tempdir().unwrap().path(), "stored", &[("STORED", &format!("{STORED_FILES_PATH}/v1"))]);
+}
+
+#[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
+fn stored_searches_resume_with_the_same_state_count() {
+    let directory = tempfile::tempdir().unwrap();
+    run_transcript_in(directory.path(), "stored_searches", &[("STORED", &format!("{STORED_FILES_PATH}/v3"))]);
 }
