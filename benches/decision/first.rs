@@ -1,5 +1,7 @@
 //! Measures the first decision in a freshly started cluster, until every node has learned it.
 
+use std::time::Duration;
+
 use criterion::BatchSize;
 use paxos_cas::Edit;
 use paxos_epaxos::Note;
@@ -8,9 +10,10 @@ use paxos_process::{NodeId, Process};
 use paxos_quorums::Quorums;
 
 use crate::cluster::{Cluster, MAX_HEARTBEATS, Timers};
-use crate::{Group, VALUE};
+use crate::{Group, VALUE, sampling::Clock};
 
 /// Describes how to request a decision from a family of protocols, and how to recognise the decision in their outputs.
+#[derive(Clone)]
 pub(crate) struct Task<Request, Output> {
     requests: Vec<Request>,
     is_decision: fn(&Output) -> bool,
@@ -28,16 +31,16 @@ impl<Request, Output> Task<Request, Output> {
 
 /// Adds a benchmark called `name` to `group`, which times `task` on a fresh cluster of nodes created by `new_node`.
 /// Starting the nodes isn't timed.
-pub(crate) fn decide<P: Process<Timer: Timers>>(
+pub(crate) fn decide<P: Process<Timer: Timers> + 'static>(
     group: &mut Group<'_>,
     name: &str,
     quorums: Quorums,
     new_node: fn(NodeId, Quorums) -> P,
     task: Task<P::Request, P::Output>,
 ) {
-    let set_up = || Cluster::new(quorums, new_node);
+    let set_up = move || Cluster::new(quorums, new_node);
 
-    let reach_decision = |cluster: &mut Cluster<P>| {
+    let reach_decision = move |cluster: &mut Cluster<P>| {
         for request in &task.requests {
             cluster.submit([request.clone()]);
         }
@@ -51,9 +54,32 @@ pub(crate) fn decide<P: Process<Timer: Timers>>(
         }
     };
 
-    let clusters_per_batch = BatchSize::NumIterations(16);
-    group.bench_function(name, |bencher| bencher.iter_batched_ref(set_up, reach_decision, clusters_per_batch));
+    let reach_decision_in_sample = reach_decision.clone();
+    let sample = move |clock: Clock| {
+        let mut time = Duration::ZERO;
+        for _ in 0..BATCHES_PER_SAMPLE {
+            let mut clusters: Vec<_> = (0..CLUSTERS_PER_BATCH).map(|_| set_up()).collect();
+
+            let start = clock();
+            for cluster in &mut clusters {
+                reach_decision_in_sample(cluster);
+            }
+            time += clock() - start;
+        }
+        time.as_nanos() as f64 / (BATCHES_PER_SAMPLE * CLUSTERS_PER_BATCH) as f64
+    };
+
+    let batch_size = BatchSize::NumIterations(CLUSTERS_PER_BATCH);
+    group.bench_function(
+        name,
+        |bencher| bencher.iter_batched_ref(set_up, &reach_decision, batch_size),
+        Box::new(sample),
+    );
 }
+
+/// The number of clusters that are set up and then timed together. One decision is too short to time by itself.
+const CLUSTERS_PER_BATCH: u64 = 16;
+const BATCHES_PER_SAMPLE: u64 = 16;
 
 /// The task for Basic Paxos and Fast Paxos.
 pub(crate) fn single() -> Task<single::Request<String>, single::Output<String>> {

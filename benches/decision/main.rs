@@ -12,13 +12,13 @@
 //!   Multi-Paxos skips phase 1, while Basic Paxos repeats it for every slot.
 //!
 //! All nodes run on one thread, with no network, disk or timers. Each result is therefore the total time that all nodes
-//! spend in their steps, and shouldn't be read as a latency. So that all rows do the same work, each measurement lasts
-//! until every node has learned the decision or executed the writes, which can take a final heartbeat from the leader.
+//! spend in their steps, and shouldn't be read as a latency. Each measurement lasts until
+//! every node has learned the decision or executed the writes, which can take a final heartbeat from the leader.
 //! CASPaxos is the exception because it has no learners: all nodes vote, but only the proposer executes a command.
 //!
 //! The rows `multi`, `thrifty`, `flexible-only` and `flexible-thrifty` are all Multi-Paxos. A thrifty leader sends each
 //! proposal to just one quorum. The flexible quorums require two votes in phase 2, which is the same as a majority when
-//! there are three nodes.
+//! there are three nodes. `unbatched` is Multi-Paxos with a separate slot for each of the 64 writes.
 //!
 //! **To add a variant**, add one line to `decisions` and one to `commands`. It then appears in the table and in
 //! criterion's plots.
@@ -26,6 +26,7 @@
 mod cluster;
 mod first;
 mod results;
+mod sampling;
 mod table;
 mod writes;
 
@@ -46,7 +47,7 @@ fn main() {
     let results_dir = results::criterion_home();
     let mut criterion = Criterion::default()
         .warm_up_time(Duration::from_millis(500))
-        .measurement_time(Duration::from_secs(2))
+        .measurement_time(Duration::from_millis(1500))
         .sample_size(30)
         // With the default of 100,000, criterion spends longer on its statistics and plots than on measuring.
         .nresamples(10_000)
@@ -104,6 +105,9 @@ fn commands(criterion: &mut Criterion, results_dir: &Path) -> Vec<Comparison> {
         writes.measure("raft", majority, |id, quorums| store(raft(id, quorums)));
         writes.measure("cas", majority, Registers::new);
         writes.measure("epaxos", majority, egalitarian_store);
+        if batch_size > 1 {
+            writes.measure("unbatched", majority, unbatched_store);
+        }
 
         comparisons.push(group.finish());
     }
@@ -149,6 +153,12 @@ fn raft<V: Value>(id: NodeId, quorums: Quorums) -> paxos_raft::Replica<V> {
 /// Builds the key-value store on top of `log`. Commands that arrive together are batched into one slot.
 fn store<L: paxos_kv::Log>(log: L) -> Service<L> {
     Service::new(log, paxos_kv::Options::default())
+}
+
+/// Builds a Multi-Paxos store that makes a separate decision for each write, as the CASPaxos and EPaxos stores do.
+fn unbatched_store(id: NodeId, quorums: Quorums) -> Service<paxos_multi::Replica<paxos_kv::Batch>> {
+    let options = paxos_kv::Options { batch_commands: 1, pipeline: 64, ..paxos_kv::Options::default() };
+    Service::new(multi(id, quorums), options)
 }
 
 /// Builds the same store on top of Egalitarian Paxos, with the same batch limits.

@@ -1,8 +1,5 @@
-//! Collects the results that criterion saves during this run.
-//!
-//! Criterion has no API for its results, and its directory also keeps those of earlier runs. A result therefore counts
-//! only if running its benchmark has changed the saved file. This excludes rows that a filter skips, and all rows
-//! under `--list`, `--test`, `--profile-time`, `--discard-baseline` and `--load-baseline`.
+//! Runs each variant twice: under criterion, for its rows, plots and baselines, and then in rotation with the other
+//! variants, for the table. The table covers the variants that criterion's filter has selected.
 
 use std::{
     env, fs,
@@ -13,6 +10,11 @@ use std::{
 use criterion::{Bencher, BenchmarkGroup, Criterion, Throughput, measurement::WallTime};
 use serde_json::Value;
 
+use crate::sampling::{Sampler, measure_in_rotation};
+
+/// The variant that all the others are compared with.
+pub(crate) const BASELINE: &str = "multi";
+
 /// The variants' results for one workload and cluster size.
 pub(crate) struct Comparison {
     pub(crate) nodes: u8,
@@ -21,8 +23,8 @@ pub(crate) struct Comparison {
     pub(crate) times: Vec<(String, f64)>,
     /// Criterion's plot of all variants, if this run has drawn it.
     pub(crate) plot: Option<PathBuf>,
-    /// Whether this run has skipped a variant that has an earlier result, which criterion includes in the plot.
-    pub(crate) has_earlier_results: bool,
+    /// Whether this run has skipped a variant. Criterion's plot then includes its earlier result, if there is one.
+    pub(crate) has_skipped_variants: bool,
 }
 
 /// A criterion group that compares the variants on one workload and cluster size.
@@ -30,6 +32,8 @@ pub(crate) struct Group<'a> {
     group: BenchmarkGroup<'a, WallTime>,
     directory: PathBuf,
     comparison: Comparison,
+    /// The variants that criterion has run.
+    selected: Vec<(String, Sampler)>,
 }
 
 impl<'a> Group<'a> {
@@ -40,47 +44,49 @@ impl<'a> Group<'a> {
         group.throughput(Throughput::Elements(1));
 
         let workload = workload.to_owned();
-        let comparison = Comparison { nodes, workload, times: Vec::new(), plot: None, has_earlier_results: false };
-        Self { group, directory: results_dir.join(id), comparison }
+        let comparison = Comparison { nodes, workload, times: Vec::new(), plot: None, has_skipped_variants: false };
+        Self { group, directory: results_dir.join(id), comparison, selected: Vec::new() }
     }
 
     /// Runs the benchmark for the variant `name`, unless criterion's options exclude it.
-    pub(crate) fn bench_function(&mut self, name: &str, routine: impl FnMut(&mut Bencher<'_>)) {
-        let old_estimates = self.saved_estimates(name);
-        self.group.bench_function(name, routine);
+    /// `routine` is for criterion, and `sampler` does the same work for the table.
+    pub(crate) fn bench_function(&mut self, name: &str, mut routine: impl FnMut(&mut Bencher<'_>), sampler: Sampler) {
+        let mut was_run = false;
+        self.group.bench_function(name, |bencher| {
+            was_run = true;
+            routine(bencher);
+        });
 
-        match self.saved_estimates(name) {
-            Some(estimates) if old_estimates.as_ref() != Some(&estimates) => {
-                self.comparison.times.push((name.to_owned(), typical_time(&estimates)));
-            }
-            Some(_unchanged) => self.comparison.has_earlier_results = true,
-            None => {}
+        if was_run {
+            self.selected.push((name.to_owned(), sampler));
+        } else {
+            self.comparison.has_skipped_variants = true;
         }
     }
 
-    /// Lets criterion draw the group's plot, and returns the results.
-    pub(crate) fn finish(self) -> Comparison {
+    /// Lets criterion draw the group's plot, and measures the times for the table.
+    pub(crate) fn finish(mut self) -> Comparison {
         let plot_path = self.directory.join("report").join("violin.svg");
         let old_plot = fs::read(&plot_path).ok();
         self.group.finish();
+
+        if is_measuring() && !self.selected.is_empty() {
+            eprintln!("Sampling for the table: {}, {} nodes\n", self.comparison.workload, self.comparison.nodes);
+            let (names, samplers): (Vec<_>, Vec<_>) = self.selected.into_iter().unzip();
+            let reference = names.iter().position(|name| name == BASELINE).unwrap_or(0);
+            self.comparison.times = names.into_iter().zip(measure_in_rotation(&samplers, reference)).collect();
+        }
 
         let was_drawn = fs::read(&plot_path).ok() != old_plot;
         let drawn_plot = if was_drawn { Some(plot_path) } else { None };
         Comparison { plot: drawn_plot, ..self.comparison }
     }
+}
 
-    /// Returns the latest saved estimates for the variant `name`. This searches for the name inside the files, because
-    /// criterion replaces some characters when it names a directory.
-    fn saved_estimates(&self, name: &str) -> Option<Value> {
-        for entry in fs::read_dir(&self.directory).ok()?.flatten() {
-            let latest_run = entry.path().join("new");
-            let benchmark = read_json(&latest_run.join("benchmark.json"));
-            if benchmark.is_some_and(|benchmark| benchmark["function_id"] == name) {
-                return read_json(&latest_run.join("estimates.json"));
-            }
-        }
-        None
-    }
+/// Whether criterion is measuring the benchmarks, as opposed to testing or profiling them.
+fn is_measuring() -> bool {
+    let has_option = |name: &str| env::args().any(|argument| argument.split('=').next() == Some(name));
+    has_option("--bench") && !has_option("--test") && !has_option("--profile-time")
 }
 
 /// Returns the directory in which criterion saves its results. This follows the same rules as criterion, which doesn't
@@ -100,19 +106,9 @@ fn target_directory() -> Option<PathBuf> {
         return Some(directory.into());
     }
 
+    // This must be the same command as criterion's, so that both fail when packages are missing offline.
     let mut cargo = Command::new(env::var_os("CARGO")?);
-    let output = cargo.args(["metadata", "--format-version=1", "--no-deps"]).output().ok()?;
+    let output = cargo.args(["metadata", "--format-version=1"]).output().ok()?;
     let metadata: Value = serde_json::from_slice(&output.stdout).ok()?;
     metadata["target_directory"].as_str().map(PathBuf::from)
-}
-
-/// Returns the estimate that criterion prints in the middle of its `time` line, in nanoseconds: the slope of its linear
-/// regression if it has made one, and otherwise the mean.
-fn typical_time(estimates: &Value) -> f64 {
-    let statistic = if estimates["slope"].is_null() { "mean" } else { "slope" };
-    estimates[statistic]["point_estimate"].as_f64().expect("criterion's estimates.json contains a time")
-}
-
-fn read_json(file: &Path) -> Option<Value> {
-    serde_json::from_slice(&fs::read(file).ok()?).ok()
 }

@@ -2,14 +2,19 @@
 
 use std::path::Path;
 
-use crate::results::Comparison;
+use crate::{
+    results::{BASELINE, Comparison},
+    sampling::{ROUNDS, TABLE_CLOCK},
+};
 
 /// The heading for the first decision of a new cluster.
 pub(crate) const FIRST_DECISION: &str = "first decision";
 /// The heading for writes that arrive one at a time.
 pub(crate) const SINGLE_WRITE: &str = "single write";
-/// The variant that all the others are compared with.
-const BASELINE: &str = "multi";
+/// With three nodes, this variant is the same protocol as the baseline, so any difference between them is noise.
+const CONTROL: &str = "flexible-only";
+/// The variants can't be ranked if the control differs from the baseline by more than this.
+const MAX_NOISE_PERCENT: f64 = 5.0;
 /// The width of a time and its ratio, such as `  1.83 µs  1.00×`.
 const CELL_WIDTH: usize = 17;
 
@@ -21,10 +26,12 @@ pub(crate) fn print(comparisons: &[Comparison], results_dir: &Path) {
         return;
     }
 
-    println!("Total CPU time of all nodes, and its ratio to Multi-Paxos (`{BASELINE}`). Lower is better.\n");
+    let (_, measured) = TABLE_CLOCK;
+    println!("Total {measured} of all nodes, and its ratio to Multi-Paxos (`{BASELINE}`). Lower is better.\n");
     print_rows(&comparisons);
     println!();
     print_notes(&comparisons);
+    print_noise(&comparisons);
     print_plot(&comparisons, results_dir);
 }
 
@@ -76,15 +83,53 @@ fn format_cell(comparison: &Comparison, variant: &str) -> String {
 
 fn print_notes(comparisons: &[&Comparison]) {
     println!("Each time is for one decision or write, and excludes the network and the disk.");
+    println!("The ratios compare our implementations, which differ in more than their protocols.");
 
     if comparisons.iter().any(|comparison| comparison.workload == FIRST_DECISION) {
         println!("The first decision includes electing a leader, if the protocol has one.");
     }
     if comparisons.iter().any(|comparison| time_of(comparison, "cas").is_some()) {
         println!("`cas` has no learners: all nodes vote, but only the proposer executes a command.");
+        println!("Its writes skip phase 1, because the same node wrote each key last.");
+    }
+
+    let mut batches =
+        comparisons.iter().filter(|comparison| ![FIRST_DECISION, SINGLE_WRITE].contains(&&*comparison.workload));
+    if batches.any(|comparison| time_of(comparison, "cas").or(time_of(comparison, "epaxos")).is_some()) {
+        println!("With 64 writes at once, a log makes one decision, whereas `cas` and `epaxos` make 64,");
+        println!("because their stores batch only writes to the same key. That explains most of their ratios.");
+        println!(
+            "To compare equal numbers of decisions, use the row `unbatched`: Multi-Paxos with one write per slot."
+        );
     }
     if comparisons.iter().any(|comparison| time_of(comparison, BASELINE).is_none()) {
         println!("To get the ratios marked n/a, use a filter that also matches `{BASELINE}`.");
+    }
+}
+
+/// Prints how the times were measured and how far they can be trusted.
+fn print_noise(comparisons: &[&Comparison]) {
+    println!(
+        "\nThe table compares {ROUNDS} short samples of each variant, taken in rotation. Criterion's times above can"
+    );
+    println!(
+        "differ, because it measures elapsed time for one variant after another, while the machine's load changes."
+    );
+
+    let deviations = comparisons.iter().filter(|comparison| comparison.nodes == 3).filter_map(|comparison| {
+        let ratio = time_of(comparison, CONTROL)? / time_of(comparison, BASELINE)?;
+        Some(100.0 * (ratio - 1.0).abs())
+    });
+    let Some(noise) = deviations.reduce(f64::max) else {
+        println!("Noise: unknown. To measure it, use a filter that matches `{BASELINE}` and `{CONTROL}` with 3 nodes.");
+        return;
+    };
+
+    println!(
+        "Noise: {noise:.1}%, the largest difference between `{BASELINE}` and `{CONTROL}`, which are the same with 3 nodes."
+    );
+    if noise > MAX_NOISE_PERCENT {
+        println!("warning: this run is too noisy to rank the variants\nhelp: close other programs and run it again");
     }
 }
 
@@ -94,8 +139,8 @@ fn print_plot(comparisons: &[&Comparison], results_dir: &Path) {
     let comparison = single_write.unwrap_or(&comparisons[0]);
     let Some(plot) = &comparison.plot else { return };
 
-    if comparisons.iter().any(|comparison| comparison.has_earlier_results) {
-        println!("Unlike this table, criterion's plots also show skipped variants from earlier runs.");
+    if comparisons.iter().any(|comparison| comparison.has_skipped_variants) {
+        println!("Unlike this table, criterion's plots may also show skipped variants from earlier runs.");
     }
     println!("\nAll plots: {}", results_dir.join("report").join("index.html").display());
     println!("Comparison plot ({}, {} nodes): {}", comparison.workload, comparison.nodes, plot.display());

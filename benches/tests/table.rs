@@ -5,10 +5,12 @@
 
 #[path = "../decision/results.rs"]
 mod results;
+#[path = "../decision/sampling.rs"]
+mod sampling;
 #[path = "../decision/table.rs"]
 mod table;
 
-use std::{env, path::Path, process::Command, thread, time::Duration};
+use std::{cell::Cell, env, path::Path, process::Command, rc::Rc, thread, time::Duration};
 
 use criterion::Criterion;
 
@@ -24,6 +26,9 @@ fn main() {
     full_run_shows_times_ratios_and_plot(results_dir.path());
     filtered_run_omits_earlier_results(results_dir.path());
     run_without_results_prints_no_table(results_dir.path());
+    control_row_shows_the_noise(results_dir.path());
+    a_machine_that_slows_down_does_not_change_the_ratios();
+    waiting_does_not_count_as_cpu_time();
     table_is_last_output_of_cargo_bench();
 }
 
@@ -40,8 +45,10 @@ fn full_run_shows_times_ratios_and_plot(results_dir: &Path) {
         "nodes variant single write",
         "3 multi 2.00 µs 1.00×",
         "3 slow: x/y 6.00 µs 3.00×",
+        "3 flexible-only 2.00 µs 1.00×",
         "5 multi 4.00 µs 1.00×",
         "5 slow: x/y 12.00 µs 3.00×",
+        "5 flexible-only 4.00 µs 1.00×",
     ];
     assert_eq!(table_rows(&output), expected, "{output}");
 
@@ -63,11 +70,45 @@ fn filtered_run_omits_earlier_results(results_dir: &Path) {
 fn run_without_results_prints_no_table(results_dir: &Path) {
     let load_saved_samples = ["--load-baseline", "first", "--baseline", "first", "--noplot"];
     let options_without_results =
-        [&["--list"][..], &["--test"], &["no such row"], &["--discard-baseline", "--noplot"], &load_saved_samples];
+        [&["--list"][..], &["--test"], &["no such row"], &["--profile-time=1", "3 nodes/multi"], &load_saved_samples];
 
     for options in options_without_results {
         let output = run_benchmarks(results_dir, 5, options);
         assert!(table_rows(&output).is_empty() && !output.contains("violin.svg"), "{options:?}:\n{output}");
+    }
+}
+
+/// Criterion saves nothing in these runs, so they also show that the table doesn't depend on its files.
+fn control_row_shows_the_noise(results_dir: &Path) {
+    for (multi_microseconds, filter, noise, warns) in
+        [(2, "3 nodes", "0.0%", false), (4, "3 nodes", "50.0%", true), (4, "5 nodes", "unknown", false)]
+    {
+        let output = run_benchmarks(results_dir, multi_microseconds, &[filter, "--discard-baseline", "--noplot"]);
+        assert!(output.contains(&format!("Noise: {noise}")), "{output}");
+        assert_eq!(output.contains("too noisy"), warns, "{output}");
+    }
+}
+
+fn a_machine_that_slows_down_does_not_change_the_ratios() {
+    let sample_count = Rc::new(Cell::new(0));
+    let samplers = [1.0, 3.0].map(|time| -> sampling::Sampler {
+        let sample_count = Rc::clone(&sample_count);
+        Box::new(move |_| {
+            sample_count.update(|count| count + 1);
+            if sample_count.get() > sampling::ROUNDS { 2.0 * time } else { time }
+        })
+    });
+
+    let times = sampling::measure_in_rotation(&samplers, 0);
+    assert_eq!(times[1] / times[0], 3.0);
+}
+
+fn waiting_does_not_count_as_cpu_time() {
+    let pause = Duration::from_millis(200);
+    for (clock, measured) in [sampling::TABLE_CLOCK, (sampling::elapsed_time, "elapsed time")] {
+        let start = clock();
+        thread::sleep(pause);
+        assert_eq!(clock() - start < pause, measured == "CPU time", "{measured}");
     }
 }
 
@@ -96,8 +137,8 @@ fn table_rows(output: &str) -> Vec<String> {
     table.map(|line| Vec::from_iter(line.split_whitespace()).join(" ")).collect()
 }
 
-/// Runs in the child process. Benchmarks two variants at two cluster sizes, reporting fixed multiples of
-/// `multi_microseconds` as their times, and prints the table.
+/// Runs in the child process. Benchmarks three variants at two cluster sizes and prints the table. The times are
+/// multiples of `multi_microseconds`, except for the control's, which is fixed.
 fn report_made_up_times(multi_microseconds: f64) {
     let results_dir = results::criterion_home();
     let mut criterion = Criterion::default()
@@ -112,16 +153,20 @@ fn report_made_up_times(multi_microseconds: f64) {
         let mut group =
             results::Group::new(&mut criterion, &results_dir, &format!("{nodes} nodes"), nodes, table::SINGLE_WRITE);
 
-        for (name, variant_factor) in [("multi", 1.0), ("slow: x/y", 3.0)] {
-            let mut nanoseconds = 1000.0 * multi_microseconds * size_factor * variant_factor;
-            group.bench_function(name, |bencher| {
+        for (name, microseconds) in
+            [("multi", multi_microseconds), ("slow: x/y", 3.0 * multi_microseconds), ("flexible-only", 2.0)]
+        {
+            let mut nanoseconds = 1000.0 * microseconds * size_factor;
+            let sampler = Box::new(move |_| nanoseconds);
+            let routine = |bencher: &mut criterion::Bencher<'_>| {
                 bencher.iter_custom(|iterations| {
                     // The warm-up needs some real time to pass, and the plots need samples that differ.
                     thread::sleep(Duration::from_micros(1));
                     nanoseconds += 0.2;
                     Duration::from_nanos((nanoseconds * iterations as f64) as u64)
                 });
-            });
+            };
+            group.bench_function(name, routine, sampler);
         }
 
         comparisons.push(group.finish());
