@@ -61,7 +61,12 @@ pub(crate) fn draw(canvas: &mut Canvas, chart: &Curves) -> usize {
 
     draw_legend(canvas, &chart.curves);
     if cover_counts.iter().any(|count| *count > 0) {
-        canvas.paragraph("note", SMALL_FONT, "Where lines coincide, the line behind is drawn wider.");
+        let note = if chart.curves.iter().all(has_line) {
+            "Where lines coincide, the line behind is drawn wider."
+        } else {
+            "Where markers coincide, the marker behind is drawn larger."
+        };
+        canvas.paragraph("note", SMALL_FONT, note);
     }
 
     omitted_points.len() + omitted_intervals.iter().sum::<usize>()
@@ -191,8 +196,18 @@ impl Plot {
     }
 }
 
+/// Whether the curve's points are joined. A line through only a few measurements would suggest values that may be far
+/// from what a measurement in between would give, so these get only their markers.
+pub(crate) fn has_line(curve: &Curve) -> bool {
+    curve.line != Line::Measured || curve.points.len() >= MIN_POINTS_FOR_LINE
+}
+
 /// Draws a curve's line. It gets wider for each of the `cover_count` later lines that would otherwise hide it.
 fn draw_line(canvas: &mut Canvas, Trace { curve, positions, .. }: &Trace<'_>, cover_count: usize) {
+    if !has_line(curve) {
+        return;
+    }
+
     let dashes = if curve.line == Line::Theory { " dashes" } else { "" };
     let class = format!("line{dashes} under{} {}", cover_count.min(MAX_WIDENING_STEPS), hue_class(curve.hue));
     let path = path_through(positions.iter().copied(), curve.line == Line::Steps);
@@ -235,6 +250,8 @@ fn path_through(positions: impl Iterator<Item = Option<(f64, f64)>>, has_steps: 
     }
     path
 }
+
+const MIN_POINTS_FOR_LINE: usize = 6;
 
 /// The maximum number of times that a hidden line is widened. `plot.css` has the classes `under1` to `under3` for this.
 const MAX_WIDENING_STEPS: usize = 3;

@@ -5,6 +5,7 @@
 use crate::{
     Curve, Line,
     canvas::{Anchor, BASELINE_OFFSET, Canvas, LINE_SPACING, SMALL_FONT, format_px},
+    curves::has_line,
     text::{width, wrap},
 };
 
@@ -75,7 +76,9 @@ pub(crate) fn draw_legend(canvas: &mut Canvas, curves: &[Curve]) {
 /// Draws a *swatch*, the short line and marker that show a curve's style in the legend.
 fn draw_swatch(canvas: &mut Canvas, curve: &Curve, (x, y): (f64, f64)) {
     let dashes = if curve.line == Line::Theory { " dashes" } else { "" };
-    canvas.line(&format!("line{dashes} {}", hue_class(curve.hue)), (x, y), (x + SWATCH_LINE_LENGTH, y));
+    if has_line(curve) {
+        canvas.line(&format!("line{dashes} {}", hue_class(curve.hue)), (x, y), (x + SWATCH_LINE_LENGTH, y));
+    }
     if curve.line != Line::Theory {
         draw_marker(canvas, curve.hue, (x + SWATCH_LINE_LENGTH / 2.0, y), NORMAL_MARKER_SIZE, "");
     }
