@@ -23,7 +23,9 @@ impl Measured {
     /// expected to match, because of a fault or a fixed number of operations.
     fn mean_halves(&self, halves_of: impl Fn(&Run) -> Option<Halves>) -> Option<Halves> {
         let setting = &self.cell.setting;
-        if !self.holds() || setting.is_counted() || setting.faults.iter().any(|(at, _)| *at > 0) {
+        // A lost message can delay many operations at once, so the halves then differ by chance.
+        let has_faults = setting.faults.iter().any(|(at, _)| *at > 0) || setting.flaws().any(|flaw| flaw.loss() > 0.0);
+        if !self.holds() || setting.is_counted() || has_faults {
             return None;
         }
 

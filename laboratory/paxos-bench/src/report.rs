@@ -169,7 +169,7 @@ pub fn validity(experiments: &[Experiment], before: &Pulse, after: &Pulse) -> Ve
         Claim::new(
             "All checks passed in every run",
             void_count == 0,
-            format!("void points: {void_count} of {point_count}"),
+            format!("points that passed: {} of {point_count}", point_count - void_count),
         ),
         Claim::new(
             "All requested runs were completed",
