@@ -47,7 +47,7 @@ pub fn shipped() -> Vec<Claim> {
         claim("shipped-raft-crash-short", three_with_crash, Raft(command_read_and_crash), 35_916)
             .about("3-node Raft: 1 leader, 1 command, 1 read, 1 crash *")
             .max_depth(16),
-        claim("shipped-raft-order-short", short_setting(majority(2)), Raft(reordered_commands), 1)
+        claim("shipped-raft-order-short", short_setting(majority(2)), Raft(reordered_commands), 649)
             .about("2-node Raft: 2 leaders, 2 commands that can overtake each other *"),
         claim(
             "shipped-raft-members-short",
