@@ -56,8 +56,8 @@ impl TrustedCluster {
     }
 
     /// Returns the cluster that `node` trusts when it has no log and must query the leader, given the ID that is still
-    /// `stored` in its data directory. Counting responses could fail, because other clusters may have taken over some of
-    /// the addresses that the node remembers.
+    /// `stored` in its data directory. Counting responses could fail, because other clusters may have taken over some
+    /// of the addresses that the node remembers.
     ///
     /// Returns `None` if the ID has no other node's mark, in which case the node's peers may not know it. The node then
     /// chooses a cluster like any other client.

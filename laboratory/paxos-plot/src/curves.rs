@@ -6,7 +6,7 @@ use crate::{
     canvas::{Anchor, Canvas, NO_DATA_MESSAGE, SMALL_FONT, format_px},
     frame::{Frame, axis_title, horizontal_scale, max_label_width, vertical_scale},
     labels::{Interval, Trace, draw_curve_names, draw_event_labels},
-    legend::{NORMAL_MARKER_SIZE, draw_legend, draw_marker, hue_class},
+    legend::{NORMAL_MARKER_SIZE, draw_legend, draw_marker, has_line, hue_class},
     number::{format_interval, format_plain, is_drawable},
     scale::{Scale, Start},
 };
@@ -196,12 +196,6 @@ impl Plot {
     }
 }
 
-/// Whether the curve's points are joined. A line through only a few measurements would suggest values that may be far
-/// from what a measurement in between would give, so these get only their markers.
-pub(crate) fn has_line(curve: &Curve) -> bool {
-    curve.line != Line::Measured || curve.points.len() >= MIN_POINTS_FOR_LINE
-}
-
 /// Draws a curve's line. It gets wider for each of the `cover_count` later lines that would otherwise hide it.
 fn draw_line(canvas: &mut Canvas, Trace { curve, positions, .. }: &Trace<'_>, cover_count: usize) {
     if !has_line(curve) {
@@ -250,8 +244,6 @@ fn path_through(positions: impl Iterator<Item = Option<(f64, f64)>>, has_steps: 
     }
     path
 }
-
-const MIN_POINTS_FOR_LINE: usize = 6;
 
 /// The maximum number of times that a hidden line is widened. `plot.css` has the classes `under1` to `under3` for this.
 const MAX_WIDENING_STEPS: usize = 3;

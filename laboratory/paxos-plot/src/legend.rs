@@ -5,7 +5,6 @@
 use crate::{
     Curve, Line,
     canvas::{Anchor, BASELINE_OFFSET, Canvas, LINE_SPACING, SMALL_FONT, format_px},
-    curves::has_line,
     text::{width, wrap},
 };
 
@@ -17,6 +16,12 @@ pub(crate) const NORMAL_MARKER_SIZE: f64 = 1.0;
 /// Returns the CSS class that sets a hue's colour.
 pub(crate) fn hue_class(hue: u8) -> String {
     format!("h{}", usize::from(hue) % HUE_COUNT)
+}
+
+/// Whether the curve's points are joined. A line through only a few measurements would suggest values that may be far
+/// from what a measurement in between would give, so these get only their markers.
+pub(crate) fn has_line(curve: &Curve) -> bool {
+    curve.line != Line::Measured || curve.points.len() >= MIN_POINTS_FOR_LINE
 }
 
 /// Draws a hue's marker centred on a point, scaled by `size`.
@@ -83,6 +88,8 @@ fn draw_swatch(canvas: &mut Canvas, curve: &Curve, (x, y): (f64, f64)) {
         draw_marker(canvas, curve.hue, (x + SWATCH_LINE_LENGTH / 2.0, y), NORMAL_MARKER_SIZE, "");
     }
 }
+
+const MIN_POINTS_FOR_LINE: usize = 6;
 
 /// The corners of each marker relative to its centre: a circle, a square, a triangle, a diamond and an inverted
 /// triangle. The sizes are chosen so that all of them look about equally large.

@@ -67,7 +67,8 @@ fn a_raft_snapshot_transfer_survives_either_node_crashing() {
     assert_transfer_survives_a_crash::<Raft>();
 }
 
-/// A Multi-Paxos node stays with its snapshot's sender after an election, but must soon give up on one that has crashed.
+/// A Multi-Paxos node stays with its snapshot's sender after an election, but must soon give up on one that has
+/// crashed.
 #[test]
 fn a_slow_transfer_switches_to_another_sender_after_a_crash() {
     for seed in 0..5 {

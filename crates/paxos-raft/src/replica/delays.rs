@@ -34,8 +34,8 @@ pub(crate) struct Delays<V> {
     pipelines: BTreeMap<NodeId, Pipeline>,
 }
 
-/// The entries that are in flight to one follower. This is updated only at heartbeats and rejections, so it adds no work
-/// to the replication of a command.
+/// The entries that are in flight to one follower. This is updated only at heartbeats and rejections, so it adds no
+/// work to the replication of a command.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct Pipeline {
     /// The slots that the follower has neither acknowledged nor rejected.

@@ -34,6 +34,5 @@ mod take;
 
 pub use error::BackupError;
 pub use file::Backup;
-pub(crate) use restore::has_only_restored_records;
 pub use summary::Summary;
 pub(crate) use take::Completeness;

@@ -102,7 +102,15 @@ impl Backup {
         };
         let machine = self.summary().machine.as_deref();
         let result = LocalCluster::lock(directory).and_then(|_lock| {
-            LocalCluster::create_with(machine, directory, protocol, rule, node_count, port, Some(&restore_node))
+            LocalCluster::create_with(
+                machine,
+                directory,
+                protocol,
+                rule,
+                node_count,
+                port,
+                Some((&restore_node, has_only_restored_records)),
+            )
         });
 
         // Pass on a `BackupError` from `restore_node` unchanged, and report any other failure as a write error.
@@ -118,9 +126,9 @@ impl Backup {
     }
 }
 
-/// Whether the log in `directory` is empty or contains only the kinds of record that a restore writes. If so, a restored
-/// node has never promised or voted.
-pub(crate) fn has_only_restored_records(directory: &Path, identity: Identity) -> Result<bool, StoreError> {
+/// Whether the log in `directory` is empty or contains only the kinds of record that a restore writes. If so, a
+/// restored node has never promised or voted.
+fn has_only_restored_records(directory: &Path, identity: Identity) -> Result<bool, StoreError> {
     fn check<R: BackupRecord>(directory: &Path, identity: Identity) -> Result<bool, StoreError> {
         let (_, records) = Store::<R>::open(directory, identity)?;
         Ok(records.iter().all(R::may_be_restored))

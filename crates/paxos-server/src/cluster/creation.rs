@@ -25,7 +25,7 @@ use super::{
     LocalCluster,
     local_cluster::{KEY_FILE, TEMP_DESCRIPTION_FILE},
 };
-use crate::{Protocol, backup::has_only_restored_records};
+use crate::Protocol;
 
 impl LocalCluster {
     /// Locks `directory` so that no other program can run the cluster in it. Call this before creating or running a
@@ -98,7 +98,8 @@ impl LocalCluster {
         Self::create_with(machine, directory, protocol, rule, node_count, port, None)
     }
 
-    /// Creates a cluster. If `restore_node` is given, it is called to create each node's data instead of an empty log.
+    /// Creates a cluster. A restore passes two functions: one creates each node's data instead of an empty log, and the
+    /// other recognises the logs of an earlier attempt.
     pub(crate) fn create_with(
         machine: Option<&str>,
         directory: &Path,
@@ -106,8 +107,9 @@ impl LocalCluster {
         rule: Rule,
         node_count: u8,
         port: Option<u16>,
-        restore_node: Option<CreateNode<'_>>,
+        restore: Option<(CreateNode<'_>, IsLogUnused)>,
     ) -> anyhow::Result<Self> {
+        let (restore_node, is_restored_log_unused) = restore.unzip();
         if Self::exists(directory) {
             bail!(
                 "{} already contains a cluster\nhelp: open that cluster, or use another directory",
@@ -126,7 +128,8 @@ impl LocalCluster {
         let members = pick_addresses(node_count, port)?;
 
         create_directory(directory).with_context(|| format!("cannot create {}", directory.display()))?;
-        remove_unfinished_cluster(directory).with_context(|| format!("cannot clear {}", directory.display()))?;
+        remove_unfinished_cluster(directory, is_restored_log_unused)
+            .with_context(|| format!("cannot clear {}", directory.display()))?;
         let marker_text = if restore_node.is_some() { RESTORING_MARKER_TEXT } else { CREATING_MARKER_TEXT };
         write_marker(directory, marker_text).with_context(|| format!("cannot write to {}", directory.display()))?;
 
@@ -197,6 +200,9 @@ impl LocalCluster {
 
 /// A function that creates the data directory of one node.
 type CreateNode<'a> = &'a dyn Fn(&LocalCluster, NodeId) -> anyhow::Result<()>;
+
+/// A function that tells whether the log in a data directory is still as it was created.
+type IsLogUnused = fn(&Path, Identity) -> Result<bool, StoreError>;
 
 /// Checks that `directory` either contains a valid cluster or can be used to create one.
 fn check_directory(directory: &Path) -> anyhow::Result<()> {
@@ -274,15 +280,16 @@ fn is_unfinished(directory: &Path) -> bool {
 
 /// Removes the files of an incomplete cluster. The marker goes last, so that the next start can finish the job if this
 /// one is interrupted.
-fn remove_unfinished_cluster(directory: &Path) -> anyhow::Result<()> {
+fn remove_unfinished_cluster(directory: &Path, is_restored_log_unused: Option<IsLogUnused>) -> anyhow::Result<()> {
     if !is_unfinished(directory) {
         return Ok(());
     }
 
     // The marker alone isn't enough evidence, because it can be left behind in a complete cluster.
     let is_restore = fs::read_to_string(directory.join(MARKER_FILE))? == RESTORING_MARKER_TEXT;
+    let is_log_unused = is_restored_log_unused.filter(|_| is_restore).unwrap_or(has_no_records);
     for id in (0..NodeId::LIMIT).map(NodeId) {
-        if !is_unused(&directory.join(id.to_string()), is_restore)? {
+        if !is_unused(&directory.join(id.to_string()), is_log_unused)? {
             bail!(
                 "it has no cluster.toml, but {id} has run before and may hold acknowledged writes\n\
                  help: put cluster.toml back, or use another directory"
@@ -305,20 +312,20 @@ fn remove_unfinished_cluster(directory: &Path) -> anyhow::Result<()> {
 }
 
 /// Whether a node's directory holds only what creating or restoring a cluster puts there.
-fn is_unused(data_directory: &Path, is_restore: bool) -> anyhow::Result<bool> {
+fn is_unused(data_directory: &Path, is_log_unused: IsLogUnused) -> Result<bool, StoreError> {
     let Some(identity) = Identity::of_log(data_directory) else {
         // The log was either never written, or was damaged or moved after the node had run.
         return Ok(!KnownNodes::exist_in(data_directory) || data_directory.join(RESTORE_DIRECTORY).exists());
     };
+    is_log_unused(data_directory, identity)
+}
 
-    if is_restore {
-        return Ok(has_only_restored_records(data_directory, identity)?);
-    }
-    // A new log has no records, so the record type doesn't matter.
+fn has_no_records(data_directory: &Path, identity: Identity) -> Result<bool, StoreError> {
+    // Any record counts, so its type doesn't matter.
     match Store::<()>::open(data_directory, identity) {
         Ok((_, records)) => Ok(records.is_empty()),
         Err(StoreError::Unreadable { .. }) => Ok(false),
-        Err(error) => Err(error.into()),
+        Err(error) => Err(error),
     }
 }
 
@@ -482,7 +489,7 @@ mod tests {
         write_marker(directory.path(), CREATING_MARKER_TEXT).unwrap();
 
         assert!(!is_unfinished(directory.path()));
-        remove_unfinished_cluster(directory.path()).unwrap();
+        remove_unfinished_cluster(directory.path(), None).unwrap();
         for _ in 0..2 {
             LocalCluster::lock(directory.path()).unwrap();
             assert!(!directory.path().join(MARKER_FILE).exists());

@@ -23,8 +23,8 @@ use crate::reporting::StatusLine;
 /// Shrinks the failing run of `original` (the service, features and faults that the seed selected), and saves its
 /// script and client history where they are useful. Returns the details for the sweep's report.
 ///
-/// If the file that the user asked for can't be written, the error goes into `save_result`. Any other file that can't be
-/// written only causes a warning.
+/// If the file that the user asked for can't be written, the error goes into `save_result`. Any other file that can't
+/// be written only causes a warning.
 pub(super) fn shrink_and_save(
     flags: &Sweep,
     original: &Combination,
