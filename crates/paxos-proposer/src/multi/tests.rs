@@ -3,6 +3,7 @@
 //! An acceptor's reply to `Prepare` consists of *pages*, which are `Promise` messages that each cover a range of slots.
 //! `n1` means node 1, `s0` means slot 0, and `b1.2` is the ballot of round 1 and node 2.
 
+mod lost_proposals;
 mod recipients;
 
 use alloc::{vec, vec::Vec};

@@ -108,7 +108,10 @@ fn membership_change_needs_both_quorums_and_fills_the_old_slots() {
 #[test]
 fn leader_stops_proposing_once_it_is_not_a_voter() {
     let mut proposer = new_leader(WINDOW);
+    assert!(proposer.may_propose() && proposer.has_room());
+
     let other_members = quorums().members().without(PROPOSER_ID);
     proposer.set_voters(Quorums::majority(other_members).unwrap(), None, other_members);
+    assert!(!proposer.may_propose() && !proposer.has_room());
     assert!(propose(&mut proposer).sends.is_empty());
 }
