@@ -203,6 +203,17 @@ fn accept_all_matches_individual_accepts_in_every_state() {
 }
 
 #[test]
+fn accept_all_does_not_vote_if_the_whole_batch_is_already_chosen() {
+    let proposals = Proposals::new(Slot(0), BALLOTS[0], ['a', 'b'].map(Entry::Command)).unwrap();
+    let mut acceptor = Acceptor::new();
+    acceptor.forget_below(Slot(2));
+
+    let mut out = Effects::new();
+    assert!(!acceptor.accept_all(SENDER, &proposals, &mut out));
+    assert!(out.is_empty());
+}
+
+#[test]
 fn ignores_events_for_other_roles() {
     let low_ballot = BALLOTS[0];
     let high_ballot = BALLOTS[2];
@@ -313,6 +324,36 @@ fn recovering_acceptor_does_not_look_like_a_stale_copy() {
 }
 
 #[test]
+fn own_past_counts_only_chosen_slots_and_votes_in_the_promised_ballot() {
+    let [low, _, high] = BALLOTS;
+    let mut acceptor: Acceptor<char> = restore_from([Record::Accepted(Slot(7), vote(low, 'a'))]);
+    assert_eq!(acceptor.own_past(), low.as_voted(Slot(8)));
+
+    acceptor.forget_below(Slot(2));
+    receive(&mut acceptor, Message::Prepare { ballot: high, from: Slot(0) });
+    assert_eq!(acceptor.own_past(), high.as_voted(Slot(2)));
+
+    acceptor.accept(SENDER, Slot(4), high, &Entry::Noop, &mut Effects::new());
+    assert_eq!(acceptor.own_past(), high.as_voted(Slot(5)));
+}
+
+#[test]
+fn past_of_a_proposer_counts_the_latest_vote_but_not_the_promise() {
+    let records = [Record::Accepted(Slot(0), vote(ballot(4, 1), 'a')), Record::Promised(ballot(5, 2))];
+    let acceptor: Acceptor<char> = restore_from(records);
+
+    assert_eq!(acceptor.past_of(NodeId(1)), Past::opened(4));
+    assert_eq!(acceptor.past_of(NodeId(2)), Past::NONE);
+}
+
+#[test]
+#[expect(deprecated)]
+fn is_mute_is_an_alias_for_is_recovering() {
+    assert!(Acceptor::<char>::without_memory().is_mute());
+    assert!(!Acceptor::<char>::new().is_mute());
+}
+
+#[test]
 fn replay_never_lowers_the_promise_or_restores_a_forgotten_vote() {
     let low_ballot = Some(BALLOTS[0]);
     let high_ballot = BALLOTS[2];
@@ -343,6 +384,17 @@ fn checkpoint_restores_every_state() {
     for state in all_states().into_iter().filter(|state| !state.is_recovering() || state.promised().is_none()) {
         assert_eq!(restore_from::<Acceptor<char>>(state.checkpoint()), state);
     }
+}
+
+/// `Recalled` stands in for discarded votes, so it isn't needed before any slot is known to be chosen.
+#[test]
+fn checkpoint_contains_recalled_only_once_a_slot_is_chosen() {
+    let vote_record = Record::Accepted(Slot(0), vote(BALLOTS[0], 'a'));
+    let mut acceptor: Acceptor<char> = restore_from([vote_record.clone()]);
+    assert_eq!(acceptor.checkpoint(), [vote_record]);
+
+    acceptor.forget_below(Slot(1));
+    assert_eq!(acceptor.checkpoint(), [Record::Recalled(Some(BALLOTS[0]), Slot(1))]);
 }
 
 #[test]

@@ -3,6 +3,9 @@
 
 use alloc::{vec, vec::Vec};
 
+use paxos_messages::Slot;
+use paxos_process::Past;
+
 use super::*;
 use crate::testing::{
     Reply, SENDER, assert_events_ignored, assert_records_restore_state, ballot, receive, restore_from,
@@ -128,4 +131,29 @@ fn replay_panics_on_decreasing_promises() {
 fn replay_panics_on_a_vote_below_the_promise() {
     let vote = Vote { ballot: BALLOTS[0], value: 'a' };
     restore_from::<Acceptor<char>>([Record::Promised(BALLOTS[1]), Record::Accepted(vote)]);
+}
+
+/// Nodes compare summaries of their disks (`Past`) to find a node that has started from a stale copy.
+#[test]
+fn own_past_reports_the_promise_and_whether_the_acceptor_voted_in_that_ballot() {
+    let [low, high, ..] = BALLOTS;
+    let mut acceptor = Acceptor::new();
+    assert_eq!(acceptor.own_past(), Past::NONE);
+
+    receive(&mut acceptor, Message::Accept { ballot: low, value: 'a' });
+    assert_eq!(acceptor.own_past(), low.as_voted(Slot::END));
+
+    receive(&mut acceptor, Message::Prepare { ballot: high });
+    assert_eq!(acceptor.own_past(), high.as_promised());
+}
+
+#[test]
+fn past_of_a_proposer_is_its_highest_ballot_with_a_promise_or_a_vote() {
+    let mut acceptor = Acceptor::new();
+    receive(&mut acceptor, Message::Accept { ballot: ballot(4, 1), value: 'a' });
+    receive(&mut acceptor, Message::Prepare { ballot: ballot(5, 2) });
+    assert_eq!([1, 2, 3].map(|node| acceptor.past_of(NodeId(node))), [Past::opened(4), Past::opened(5), Past::NONE]);
+
+    receive(&mut acceptor, Message::Prepare { ballot: ballot(6, 1) });
+    assert_eq!(acceptor.past_of(NodeId(1)), Past::opened(6));
 }
