@@ -5,6 +5,9 @@
 
 mod batched;
 mod catching_up;
+mod hashing;
+mod renamed;
+mod requests;
 mod selective;
 
 use alloc::{collections::VecDeque, vec, vec::Vec};
@@ -20,6 +23,7 @@ use crate::testing::{BALLOTS, ballot, receive, step};
 /// The node of the learner under test.
 const LEARNER_ID: NodeId = NodeId(2);
 const LEADER: NodeId = NodeId(1);
+const OTHER_NODE: NodeId = NodeId(3);
 
 const fn command(value: u64) -> Entry<u64> {
     Entry::Command(value)
@@ -32,6 +36,10 @@ fn quorums() -> Quorums {
 /// A learner in a three-node cluster that keeps no slots once a snapshot covers them.
 fn new_learner() -> Learner<u64> {
     Learner::new(quorums(), 0)
+}
+
+fn loss_detecting_learner() -> Learner<u64> {
+    new_learner().with_loss_detection(true)
 }
 
 /// A proposal of command n for slot n.
@@ -185,6 +193,69 @@ fn the_mark_from_the_highest_ballot_wins() {
     }
 }
 
+#[test]
+fn a_delayed_heartbeat_does_not_lower_the_mark() {
+    let ballot = BALLOTS[0];
+    let mut learner = new_learner();
+
+    for message in [heartbeat(ballot, Slot(2)), heartbeat(ballot, Slot(1)), accept(ballot, 0), accept(ballot, 1)] {
+        receive(&mut learner, LEADER, message);
+    }
+    assert_eq!(learner.learned(), Slot(2));
+}
+
+#[test]
+fn a_mark_at_slot_zero_does_not_replace_an_earlier_mark() {
+    let [low, high] = BALLOTS;
+    let mut learner = new_learner();
+
+    for message in [heartbeat(low, Slot(1)), heartbeat(high, Slot(0)), accept(low, 0)] {
+        receive(&mut learner, LEADER, message);
+    }
+    assert_eq!(learned_values(&learner), [Some(command(0))]);
+}
+
+#[test]
+fn replacing_a_mark_does_not_confirm_a_proposal_from_another_ballot() {
+    let mut learner = new_learner();
+
+    for message in [accept(ballot(1, 1), 0), heartbeat(ballot(2, 1), Slot(1)), heartbeat(ballot(3, 1), Slot(1))] {
+        receive(&mut learner, LEADER, message);
+    }
+    assert_eq!(learned_values(&learner), []);
+}
+
+/// A learner that was told the value of slot 0, and then learned slot 1 in the lower ballot and slot 2 in the higher
+/// one.
+fn learner_with_mixed_ballots() -> Learner<u64> {
+    let [low, high] = BALLOTS;
+    let mut learner = learner_with_slots(1);
+    for message in [accept(low, 1), heartbeat(low, Slot(2)), accept(high, 2), heartbeat(high, Slot(3))] {
+        receive(&mut learner, LEADER, message);
+    }
+    learner
+}
+
+#[test]
+fn a_learner_knows_the_ballot_of_each_value_that_came_from_a_proposal() {
+    let [low, high] = BALLOTS;
+    let learner = learner_with_mixed_ballots();
+    assert_eq!([0, 1, 2, 3].map(|slot| learner.learned_in(Slot(slot))), [None, Some(low), Some(high), None]);
+}
+
+#[test]
+fn values_count_as_chosen_in_a_ballot_only_if_all_are_known_to_come_from_it() {
+    let [low, high] = BALLOTS;
+    let mut learner = learner_with_mixed_ballots();
+    assert!(learner.is_chosen_in(high, Slot(2)));
+    assert!(!learner.is_chosen_in(high, Slot(1)));
+    assert!(!learner.is_chosen_in(low, Slot(1)));
+
+    step(&mut learner, Event::Request(Request::Compact { upto: Slot(2), state: Bytes::default() }));
+    assert!(learner.is_chosen_in(high, Slot(2)));
+    assert!(!learner.is_chosen_in(high, Slot(1)), "a snapshot doesn't keep the ballots");
+}
+
 /// If slot 1 is chosen before slot 0, later messages about slot 1 do not change its value.
 #[test]
 fn a_value_after_a_gap_stays_chosen() {
@@ -198,6 +269,26 @@ fn a_value_after_a_gap_stays_chosen() {
 
         assert_eq!(learned_values(&learner), [Some(command(0)), Some(command(1))]);
     }
+}
+
+#[test]
+fn votes_do_not_confirm_a_proposal_from_a_lower_ballot() {
+    let [low, high] = BALLOTS;
+    let mut learner = new_learner();
+    for voter in [LEADER, OTHER_NODE] {
+        receive(&mut learner, voter, Message::Accepted { ballot: high, slot: Slot(0) });
+    }
+
+    receive(&mut learner, LEADER, accept(low, 0));
+    assert_eq!(learned_values(&learner), []);
+}
+
+/// `Slot::END` only marks the end of a range, and never holds a value.
+#[test]
+fn a_learner_ignores_a_value_for_the_end_slot() {
+    let mut learner = new_learner();
+    learn(&mut learner, [Slot::END.0]);
+    assert_eq!(learner, new_learner());
 }
 
 #[test]
@@ -425,4 +516,17 @@ fn a_learner_records_a_value_unless_its_acceptor_already_has() {
     learner.proposal(Slot(0), BALLOTS[0], command(9), true);
     let out = receive(&mut learner, LEADER, Message::Learn { slot: Slot(0), value: command(0) });
     assert_eq!(out.records, [record], "the vote has lost");
+}
+
+/// The acceptor votes only for the second copy of the latest proposal, whose slot is waiting behind a gap.
+#[test]
+fn a_learner_does_not_record_a_value_that_its_acceptor_recorded_after_the_mark() {
+    let mut learner = new_learner();
+    learner.proposal(Slot(1), BALLOTS[0], command(1), false);
+    receive(&mut learner, LEADER, heartbeat(BALLOTS[0], Slot(2)));
+    learner.proposal(Slot(1), BALLOTS[0], command(1), true);
+
+    let out = receive(&mut learner, LEADER, Message::Learn { slot: Slot(0), value: command(0) });
+    assert_eq!(learner.learned(), Slot(2));
+    assert_eq!(out.records, [Record::Learned(Slot(0), command(0))]);
 }

@@ -18,6 +18,7 @@ fn catch_up(receiver: &mut Learner<u64>, sender: &mut Learner<u64>, mut is_lost:
     let mut requests = VecDeque::from(out.sends);
     while let Some(Outgoing { message, .. }) = requests.pop_front() {
         assert!(matches!(message, Message::Fetch { .. }) && requests.len() < 4, "few pages are on their way");
+        assert!(reply_count < 500, "the transfer must come to an end");
 
         let replies = receive(sender, LEARNER_ID, message).sends;
         assert!(replies.len() <= PARTS.max(PAGE as usize), "the size of an answer is limited");
@@ -73,6 +74,35 @@ fn a_learner_requests_the_next_page_when_half_a_page_has_arrived() {
     learn(&mut receiver, 0..PAGE / 2 - 1);
     let out = receive(&mut receiver, LEADER, Message::Learn { slot: Slot(PAGE / 2 - 1), value: command(7) });
     assert_eq!(out.sends[0].message, Message::Fetch { from: Slot(PAGE), partial: None });
+}
+
+#[test]
+fn a_learner_that_is_missing_exactly_one_page_does_not_request_another() {
+    let mut receiver = new_learner();
+    receiver.note_chosen_below(Slot(PAGE));
+    receiver.fetch(NodeSet::only(LEADER), &mut Effects::new());
+
+    for slot in 0..PAGE {
+        let out = receive(&mut receiver, LEADER, Message::Learn { slot: Slot(slot), value: command(slot) });
+        assert_eq!(out.sends, [], "after slot {slot}");
+    }
+}
+
+#[test]
+fn a_learner_requests_more_of_a_snapshot_when_at_most_three_pages_are_in_flight() {
+    let state = Bytes::from(vec![7; 6 * PARTS * PART]);
+    let mut receiver = new_learner().with_equal_snapshots(true);
+    receiver.note_chosen_below(Slot(5));
+    receiver.fetch(NodeSet::only(LEADER), &mut Effects::new());
+
+    let mut parts_before_each_request = Vec::new();
+    for (part_count, part) in (1..).zip(SnapshotPart::cut(Slot(5), &state, 0, PART)) {
+        let out = receive(&mut receiver, LEADER, Message::Snapshot(part));
+        parts_before_each_request.extend(out.sends.iter().map(|_| part_count));
+    }
+
+    // Each of the first three parts adds a page. After that, a whole page must arrive to make room for another.
+    assert_eq!(parts_before_each_request, [1, 2, 3, PARTS, 2 * PARTS]);
 }
 
 #[test]
@@ -145,6 +175,40 @@ fn a_restarted_sender_does_not_resume_a_transfer() {
     }
 }
 
+#[test]
+fn a_sender_replies_with_an_empty_part_if_it_did_not_start_the_transfer() {
+    let resume = Message::Fetch { from: Slot(0), partial: Some((Slot(5), 100)) };
+    let out = receive(&mut sender_with_bytes(1), LEARNER_ID, resume);
+
+    let message = Message::Snapshot(snapshot_part(Slot(5), 3 * PART as u64, 0, b""));
+    assert_eq!(out.sends, [Outgoing { to: NodeSet::only(LEARNER_ID), message }]);
+}
+
+/// The first part's length depends on a hash of the whole snapshot. These two snapshots differ only in their last eight
+/// bytes, which were found by counting up from 0 until the length reached each extreme. If you change the hash, repeat
+/// that search.
+#[test]
+fn the_first_part_of_a_large_snapshot_is_neither_empty_nor_full() {
+    for (suffix, length) in [(31_917, 1), (9_466, PART - 1)] {
+        let mut state = vec![0; PART];
+        state.extend(u64::to_le_bytes(suffix));
+        let mut sender = learner_with_snapshot(5, 5, state.into()).with_equal_snapshots(false);
+        let mut receiver = new_learner();
+
+        catch_up(&mut receiver, &mut sender, |reply| reply > 1);
+        assert_eq!(receiver.progress(), (Slot(0), length as u64));
+    }
+}
+
+/// A short first part makes up a whole reply only if the snapshot is too large for a single part.
+#[test]
+fn a_short_first_part_prompts_a_request_only_for_a_large_snapshot() {
+    for (total, request_count) in [(PART, 0), (PART + 1, 1)] {
+        let first_part = Message::Snapshot(snapshot_part(Slot(5), total as u64, 0, b"a"));
+        assert_eq!(receive(&mut new_learner(), LEADER, first_part).sends.len(), request_count, "{total} bytes");
+    }
+}
+
 /// The restarted sender receives a delayed copy of the first request, and its reply is lost. Parts from before the
 /// restart arrive late too.
 #[test]
@@ -206,6 +270,16 @@ fn a_late_or_invalid_reply_from_another_node_does_not_end_a_transfer() {
         assert_eq!(receive(&mut receiver, NodeId(3), message).sends, []);
         assert_eq!(receiver.progress().1, bytes);
     }
+}
+
+#[test]
+fn a_snapshot_that_covers_only_learned_slots_does_not_end_a_transfer() {
+    let mut learner = learner_with_slots(3);
+    receive(&mut learner, LEADER, Message::Snapshot(snapshot_part(Slot(5), 2, 0, b"a")));
+
+    let out = receive(&mut learner, LEADER, Message::Snapshot(snapshot_part(Slot(3), 3, 0, b"old")));
+    assert!(out.is_empty());
+    assert_eq!(learner.progress(), (Slot(3), 1));
 }
 
 #[test]
@@ -373,6 +447,20 @@ fn a_learner_does_not_fetch_values_that_it_knows() {
 
     assert_eq!(catch_up(&mut receiver, &mut sender, |_| false), 9 - 2, "all slots except s5 and s6");
     assert_eq!(learned_values(&receiver), learned_values(&sender));
+}
+
+/// The heartbeat confirms only the slots below 5. A request that stopped at slot 0, its own first slot, would be empty.
+#[test]
+fn a_request_stops_only_at_a_later_value_that_is_known_to_be_chosen() {
+    for (proposed_slot, partial) in [(0, None), (4, Some((Slot(4), 0))), (5, None)] {
+        let mut learner = new_learner();
+        receive(&mut learner, LEADER, heartbeat(BALLOTS[0], Slot(5)));
+        learner.proposal(Slot(proposed_slot), BALLOTS[0], command(proposed_slot), false);
+
+        let mut out = Effects::new();
+        learner.fetch(NodeSet::only(LEADER), &mut out);
+        assert_eq!(out.sends[0].message, Message::Fetch { from: Slot(0), partial }, "slot {proposed_slot}");
+    }
 }
 
 /// A learner keeps every slot that no snapshot covers. It keeps a covered slot only if a member may need it and it is

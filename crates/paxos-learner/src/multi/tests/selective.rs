@@ -3,12 +3,6 @@
 
 use super::*;
 
-const OTHER_NODE: NodeId = NodeId(3);
-
-fn loss_detecting_learner() -> Learner<u64> {
-    new_learner().with_loss_detection(true)
-}
-
 /// Lets one heartbeat interval pass with `source` as the node to fetch from. Returns the `from` and `partial` fields of
 /// each `Fetch` that is sent.
 fn tick(learner: &mut Learner<u64>, source: NodeId) -> Vec<(Slot, Option<(Slot, u64)>)> {
@@ -30,6 +24,17 @@ fn a_learner_requests_all_gaps_together() {
     assert_eq!(tick(&mut learner, LEADER), expected_requests);
 }
 
+#[test]
+fn a_learner_requests_a_proposed_value_unless_a_heartbeat_has_confirmed_it() {
+    let mut learner = loss_detecting_learner();
+    for message in [accept(BALLOTS[0], 2), accept(BALLOTS[0], 3), heartbeat(BALLOTS[0], Slot(3))] {
+        receive(&mut learner, LEADER, message);
+    }
+    learner.note_chosen_below(Slot(6));
+
+    assert_eq!(tick(&mut learner, LEADER), [(Slot(0), Some((Slot(2), 0))), (Slot(3), None)]);
+}
+
 /// A heartbeat has overtaken the proposals for s0 to s9, and the first of them has now arrived.
 fn learner_behind_a_slow_link() -> Learner<u64> {
     let ballot = Ballot { round: 1, node: LEADER };
@@ -45,6 +50,25 @@ fn a_learner_waits_for_proposals_that_are_only_late() {
     let intervals_waited = (0..100).position(|_| !tick(&mut learner, LEADER).is_empty());
     // A late proposal makes the leader count as lagging until the eighth interval.
     assert_eq!(intervals_waited, Some(7));
+}
+
+#[test]
+fn a_learner_still_expects_late_proposals_after_it_has_caught_up() {
+    let mut learner = learner_behind_a_slow_link();
+    learn(&mut learner, 1..10);
+    assert!(!learner.is_behind());
+
+    receive(&mut learner, LEADER, heartbeat(BALLOTS[0], Slot(20)));
+    assert_eq!(tick(&mut learner, LEADER), []);
+}
+
+#[test]
+fn a_learner_does_not_wait_for_a_leader_whose_proposals_arrive_on_time() {
+    let mut learner = loss_detecting_learner();
+    receive(&mut learner, LEADER, accept(BALLOTS[0], 0));
+    receive(&mut learner, LEADER, heartbeat(BALLOTS[0], Slot(10)));
+
+    assert_eq!(tick(&mut learner, LEADER), [(Slot(1), None)]);
 }
 
 #[test]
