@@ -121,7 +121,7 @@ pub struct Curve {
 /// The style in which a curve is drawn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Line {
-    /// Markers and intervals, for measured values. A solid line joins them if there are at least six.
+    /// A solid line with markers and intervals, for measured values.
     Measured,
     /// A dashed line without markers, for computed values.
     Theory,
