@@ -53,7 +53,7 @@ pub fn shipped() -> Vec<Claim> {
             "shipped-raft-members-short",
             short_crash_setting(majority(2)),
             RaftReconfigurable(raft_member_change),
-            5_754,
+            11_431,
         )
         .about("Raft: n2 replaces n1, 1 read, both campaign *"),
     ]
