@@ -92,7 +92,7 @@ impl<V: Value> Replica<V> {
         self.confirm_leadership(out);
 
         let fetch_target = self.next_fetch_target();
-        self.learner.fetch_again(fetch_target, out);
+        self.retry_fetch(fetch_target, out);
 
         out.set_timer(Timer::Heartbeat);
     }
@@ -160,7 +160,7 @@ impl<V: Value> Replica<V> {
         if is_new_leader {
             self.fetch_after_election(NodeSet::only(from), out);
         } else {
-            self.learner.fetch_again(NodeSet::only(from), out);
+            self.retry_fetch(NodeSet::only(from), out);
         }
         true
     }

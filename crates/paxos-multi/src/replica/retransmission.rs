@@ -31,6 +31,9 @@ pub(crate) struct InFlight {
     replies: BTreeMap<NodeId, Vec<FetchReply>>,
     /// See [`Tuning::tolerates_delays`](paxos_messages::Tuning::tolerates_delays).
     tolerates_delays: bool,
+    /// For a snapshot transfer that has outlasted an election: the bytes received, and the number of heartbeat
+    /// intervals since that count changed.
+    kept_transfer: Option<(u64, u32)>,
 }
 
 /// A range of slots, or of a snapshot's bytes, that a leader has sent.
@@ -54,6 +57,7 @@ impl InFlight {
         detects_loss: false,
         replies: BTreeMap::new(),
         tolerates_delays: false,
+        kept_transfer: None,
     };
 }
 
@@ -99,10 +103,30 @@ impl<V: Value> Replica<V> {
     pub(crate) fn fetch_after_election(&mut self, source: NodeSet, out: &mut Effects<V>) {
         let (_, snapshot_bytes) = self.learner.progress();
         if self.tolerates_delays() && snapshot_bytes > 0 && !self.learner.has_equal_snapshots() {
-            self.learner.fetch_again(source, out);
+            self.in_flight.kept_transfer.get_or_insert((snapshot_bytes, 0));
+            self.retry_fetch(source, out);
         } else {
             self.learner.fetch(source, out);
         }
+    }
+
+    /// Retries the fetch. Call this at each heartbeat. If a snapshot's sender stays silent after an election, it has
+    /// probably crashed, so this switches to `source` without waiting for the learner's backoff.
+    pub(crate) fn retry_fetch(&mut self, source: NodeSet, out: &mut Effects<V>) {
+        /// Two seconds with the default timeouts. Half of that is too short for the slowest links that we test.
+        const MAX_SILENT_INTERVALS: u32 = 50;
+
+        let (_, snapshot_bytes) = self.learner.progress();
+        if let Some((previous_bytes, intervals)) = self.in_flight.kept_transfer.take()
+            && snapshot_bytes > 0
+        {
+            let silent_intervals = if snapshot_bytes == previous_bytes { intervals + 1 } else { 0 };
+            if silent_intervals > MAX_SILENT_INTERVALS {
+                return self.learner.fetch(source, out);
+            }
+            self.in_flight.kept_transfer = Some((snapshot_bytes, silent_intervals));
+        }
+        self.learner.fetch_again(source, out);
     }
 
     /// Whether this leader is waiting only for votes on one of its own proposals, in which case retransmitting the
@@ -238,13 +262,24 @@ const MAX_TRACKED_REPLIES: usize = 256;
 /// stay valid.
 impl Hash for InFlight {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        let Self { proposal_receipts, page_receipts, page_ends, detects_loss: _, replies, tolerates_delays: _ } = self;
+        let Self {
+            proposal_receipts,
+            page_receipts,
+            page_ends,
+            detects_loss: _,
+            replies,
+            tolerates_delays: _,
+            kept_transfer,
+        } = self;
 
         if proposal_receipts.are_on() {
             (proposal_receipts, page_receipts, page_ends).hash(state);
         }
         if !replies.is_empty() {
             replies.hash(state);
+        }
+        if let Some(transfer) = kept_transfer {
+            transfer.hash(state);
         }
     }
 }
