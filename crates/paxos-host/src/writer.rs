@@ -330,6 +330,14 @@ impl Writer {
             .is_some_and(|elapsed| self.wait_timeout.is_none() || Syncs::must_wait(elapsed, self.unsynced_bytes()))
     }
 
+    /// Whether the running job has taken so long that the process was paused. When such a job finishes, the driver must
+    /// reset its [`Silence`](paxos_process::Silence). Otherwise the node would mistake its own pause for a slow peer,
+    /// and a longer timeout would delay the election that follows the stall.
+    #[must_use]
+    pub fn is_stalled(&self, now: Duration) -> bool {
+        self.job_duration(now).is_some_and(|elapsed| Syncs::must_wait(elapsed, /* unsynced_bytes */ 0))
+    }
+
     /// Returns what the node should do about its disk before the next batch.
     pub fn advice(&mut self, now: Duration) -> Advice {
         let mut advice = Advice { take_snapshot: mem::take(&mut self.wants_snapshot), ..Advice::default() };

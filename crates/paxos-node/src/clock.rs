@@ -130,6 +130,11 @@ impl<T: Value + Copy> Clock<T> {
         }
     }
 
+    /// Forgets the measured gaps between peers' messages, so that they no longer extend any timer.
+    pub(crate) fn forget_silences(&mut self) {
+        self.silence_tracker = Silence::default();
+    }
+
     /// Shortens the timers that are waiting for `node`, so that they fire soon. Call this when that node's connection
     /// has closed, because it has then probably crashed. No deadline moves later.
     pub fn hurry(&mut self, node: NodeId, awaited_senders: impl Fn(T) -> Option<Awaited>, now: Instant) {

@@ -99,6 +99,11 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
         self.is_stopping
     }
 
+    /// Forgets the measured gaps between peers' messages, because this node has been paused.
+    pub(crate) fn forget_silences(&mut self) {
+        self.clock.forget_silences();
+    }
+
     /// Applies the timer operations from the batch that `process` has just handled, and adapts the running timers to
     /// the messages and disconnections in that batch.
     pub(crate) fn update_timers(&mut self, operations: &mut Vec<TimerOp<P::Timer>>, process: &P) {

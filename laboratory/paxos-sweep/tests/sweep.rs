@@ -212,6 +212,15 @@ fn stalled_disks_cost_at_most_an_ordinary_election() {
     }
 }
 
+/// In this run, a stall pauses all nodes for 0.6 s, which is short enough to look like a slow leader.
+#[test]
+fn a_node_does_not_mistake_its_own_pause_for_a_slow_leader() {
+    let run = Plan { protocol: Some("raft".to_owned()), ..Plan::default() }.combination_for(695);
+
+    assert_eq!(run.faults.aims, [Aim::DiskStall]);
+    assert_eq!(run.run(ExtraOutputs::default()).violation, None);
+}
+
 #[test]
 fn detects_host_bugs_and_reports_the_operators_steps() {
     for (mutant, expected_failure, expected_step) in [

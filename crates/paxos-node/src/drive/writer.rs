@@ -88,7 +88,7 @@ impl<'a, 'd, P: Process, D: Disk<P::Record, Error: Into<E>>, E> Writer<'a, 'd, P
         {
             let timeout = if self.scheduler.must_wait(self.now()) { None } else { Some(Duration::ZERO) };
             if disk_thread.wait_for_job(timeout) {
-                self.finish_job(context.observer)?;
+                self.finish_job(context)?;
             }
         }
 
@@ -122,7 +122,7 @@ impl<'a, 'd, P: Process, D: Disk<P::Record, Error: Into<E>>, E> Writer<'a, 'd, P
                 Action::RaiseFormat => self.shared_disk.lock().disk.raise_version().map_err(Into::into)?,
                 Action::Append => self.append_pending_records(process, context.observer).map_err(Into::into)?,
                 Action::TakeCheckpoint => self.checkpoint = Some(process.checkpoint()),
-                Action::RunJob(job, timeout) => self.run_job(job, timeout, context.observer)?,
+                Action::RunJob(job, timeout) => self.run_job(job, timeout, context)?,
             }
         }
         Ok(())
@@ -156,7 +156,7 @@ impl<'a, 'd, P: Process, D: Disk<P::Record, Error: Into<E>>, E> Writer<'a, 'd, P
         &mut self,
         job: writer::Job,
         timeout: Option<Duration>,
-        observer: &mut impl Observer<P>,
+        context: &mut DriverContext<'_, P, impl Outbox<P::Message>, impl Answers<P>, impl Observer<P>>,
     ) -> Result<(), E> {
         self.shared_disk.lock().pending_job = Some(match job {
             writer::Job::Sync => Job::Sync,
@@ -171,18 +171,26 @@ impl<'a, 'd, P: Process, D: Disk<P::Record, Error: Into<E>>, E> Writer<'a, 'd, P
             if !disk_thread.wait_for_job(timeout) {
                 // The job continues in the background, and a later call to `advance` collects its result.
                 if job == writer::Job::Sync {
-                    observer.syncing();
+                    context.observer.syncing();
                 }
                 return Ok(());
             }
         } else {
             self.shared_disk.run_pending_job();
         }
-        self.finish_job(observer)
+        self.finish_job(context)
     }
 
     /// Collects the result of a finished job and reports it to the observer and the scheduler.
-    fn finish_job(&mut self, observer: &mut impl Observer<P>) -> Result<(), E> {
+    fn finish_job(
+        &mut self,
+        context: &mut DriverContext<'_, P, impl Outbox<P::Message>, impl Answers<P>, impl Observer<P>>,
+    ) -> Result<(), E> {
+        if self.scheduler.is_stalled(self.now()) {
+            context.local.forget_silences();
+        }
+
+        let observer = &mut *context.observer;
         let outcome = self.shared_disk.lock().job_result.take().expect("a job has ended")?;
         let scheduler_outcome = match outcome {
             JobOutcome::Synced(duration) => {

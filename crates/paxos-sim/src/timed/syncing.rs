@@ -12,7 +12,7 @@ use paxos_host::{
     successor::{Follower, TransferReason, choose_successor},
     writer::{Action, Activity, Job, JobOutcome, LogStatus},
 };
-use paxos_process::{NodeSet, Process};
+use paxos_process::{NodeSet, Process, Silence};
 use rand::RngExt;
 
 use super::{
@@ -115,6 +115,9 @@ impl<S: System + ?Sized> Engine<'_, S> {
         let Some(sync) = node.running_sync.take_if(|sync| sync.is_blocking || sync.is_finished) else { return };
         let duration = Duration::from_nanos(sync.duration);
         node.pace.synced(duration);
+        if node.writer.is_stalled(now) {
+            node.silence = Silence::default();
+        }
         node.writer.on_job_finished(now, JobOutcome::Synced(duration));
 
         let released_votes = if let Some(Action::SendVotes(count)) = node.writer.next_action(now) { count } else { 0 };
