@@ -313,7 +313,8 @@ impl TransferCommand {
         result.map_err(|error| match error {
             TransferError::Leaderless => invalid(error),
             TransferError::Failed(_) if was_requested => {
-                self.target.failed(self.target.advice(error), /* is_outcome_unknown */ true)
+                let problem = format!("{}\nnote: it is safe to run the transfer again", self.target.advice(error));
+                self.target.failed(problem, /* is_outcome_unknown */ true)
             }
             TransferError::Failed(_) => {
                 self.target.unavailable(Purpose::Transfer(self.node), self.target.advice(error), mismatch)

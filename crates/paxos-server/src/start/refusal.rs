@@ -47,7 +47,7 @@ pub(super) fn refusal_error(host: &Host, refusal: Refusal) -> NodeError {
         }),
         Refusal::UnfinishedRestore => NodeError::DamagedData(format!(
             "cannot start {id}, because a restore into {} didn't finish\n\
-             help: run the restore again, or empty the directory to give it up",
+             help: run the restore again, or empty the directory to abandon the restore",
             data_dir.display()
         )),
         Refusal::NoData => LostData(advice_for(settings, None).no_data_message(/* may_be_new */ true)),
@@ -57,7 +57,7 @@ pub(super) fn refusal_error(host: &Host, refusal: Refusal) -> NodeError {
         }
         Refusal::LostLearner(configuration) => LostData(format!(
             "the learner {id} has lost its data\n\
-             help: remove it with `paxos members remove {} {}`, then add it again with a new ID",
+             help: remove it with `paxos members remove {} {}`, then add it again with a new ID and --learner",
             id.0,
             target_options(settings, Some(&configuration))
         )),
