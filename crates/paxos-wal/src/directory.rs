@@ -80,10 +80,18 @@ impl Directory {
     }
 
     /// Atomically replaces the old log by renaming `wal.new` to `wal`, and makes the rename durable.
-    pub(crate) fn put_new_log_in_place(&self) -> Result<(), WalError> {
-        fs::rename(&self.new_log_path, &self.log_path)
-            .and_then(|()| sync_directory(&self.path))
-            .map_err(|error| io_error("replace", &self.log_path, error))
+    ///
+    /// `old_log` is the open log, if there is one. Some systems, such as Wine, can't rename over an open file, so it is
+    /// closed if the first attempt fails. Otherwise it stays open, because closing it would free all of its blocks at
+    /// once. The directory remains locked either way.
+    pub(crate) fn put_new_log_in_place<Log>(&self, old_log: &mut Option<Log>) -> Result<(), WalError> {
+        let mut result = fs::rename(&self.new_log_path, &self.log_path);
+        if result.is_err() && old_log.is_some() {
+            *old_log = None;
+            result = fs::rename(&self.new_log_path, &self.log_path);
+        }
+
+        result.and_then(|()| sync_directory(&self.path)).map_err(|error| io_error("replace", &self.log_path, error))
     }
 
     /// Writes a marker to the lock file to show that the directory contains a log. If the log is lost later, the marker

@@ -162,7 +162,8 @@ impl LogFile {
             }
         };
         remove_unfinished_copy();
-        if let Some(log) = Self::replace_with_copy(directory, &contents)? {
+        if let Some(log) = Self::write_copy(directory, &contents) {
+            directory.put_new_log_in_place(&mut Some(file))?;
             return Ok((log, contents));
         }
 
@@ -178,32 +179,28 @@ impl LogFile {
         Ok((Self { file, length: end_offset, next_sequence: contents.next_sequence }, contents))
     }
 
-    /// Replaces the log with a copy whose records have new sequence numbers. Once the caller has updated the length
-    /// note, an old backup of the log is rejected, because its numbers end before the noted one. Returns `None` if the
-    /// copy can't be written, usually for lack of disk space.
-    fn replace_with_copy(directory: &Directory, contents: &LogContents) -> Result<Option<Self>, WalError> {
+    /// Writes a copy of the log to `wal.new`, with new sequence numbers. Once the caller has installed it and updated
+    /// the length note, an old backup of the log is rejected, because its numbers end before the noted one. Returns
+    /// `None` if the copy can't be written, usually for lack of disk space.
+    fn write_copy(directory: &Directory, contents: &LogContents) -> Option<Self> {
         let length = contents.end_offset;
         let required_bytes = length + length / 4 + LEFT_FREE; // the copy, with a margin of 25%
         if directory.free_space().is_some_and(|free_bytes| free_bytes < required_bytes) {
-            return Ok(None);
+            return None;
         }
 
-        let Ok(mut new_log) = NewLog::create(directory, contents.next_sequence) else { return Ok(None) };
-        if new_log.reserve(length).is_err()
-            || contents.records().try_for_each(|record| new_log.push(record)).and_then(|()| new_log.sync()).is_err()
-        {
-            return Ok(None);
-        }
-
-        directory.put_new_log_in_place()?;
-        Ok(Some(new_log.log))
+        let mut new_log = NewLog::create(directory, contents.next_sequence).ok()?;
+        new_log.reserve(length).ok()?;
+        contents.records().try_for_each(|record| new_log.push(record)).ok()?;
+        new_log.sync().ok()?;
+        Some(new_log.log)
     }
 
     /// Creates a directory's first log, which is empty.
     pub(crate) fn create(directory: &Directory) -> Result<(Self, LogContents), WalError> {
         let mut new_log = NewLog::create(directory, FIRST_SEQUENCE)?;
         new_log.sync()?;
-        directory.put_new_log_in_place()?;
+        directory.put_new_log_in_place(&mut None::<File>)?;
         Ok((new_log.log, LogContents::empty(FIRST_SEQUENCE)))
     }
 

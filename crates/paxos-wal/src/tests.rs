@@ -1,12 +1,13 @@
 //! Tests of disk failures and record header parsing, some of which need access to private functions.
 
 use std::{
-    fs::File,
+    fs::{self, File},
     io::{self, ErrorKind},
 };
 
 use crate::{
     MAX_RECORD, Wal, WalError,
+    directory::Directory,
     format::{RECORD_HEADER_BYTES, RecordHeader},
 };
 
@@ -115,4 +116,21 @@ fn a_log_opens_even_if_it_cannot_be_copied() {
         assert_eq!(Wal::open(dir.path()).unwrap().1.records, [&b"synced"[..], b"not synced"]);
         assert_eq!(std::fs::read(&log_path).unwrap(), intact_log, "in its place, without the torn end");
     }
+}
+
+#[test]
+fn the_old_log_is_closed_only_if_it_blocks_the_rename() {
+    let dir = tempfile::tempdir().unwrap();
+    let directory = Directory::lock(dir.path()).unwrap();
+
+    // A temporary directory named `wal` blocks the rename until it is dropped, as an open log does on some systems.
+    let mut blocking_log = Some(tempfile::Builder::new().prefix("wal").rand_bytes(0).tempdir_in(&dir).unwrap());
+    fs::write(&directory.new_log_path, "new").unwrap();
+    directory.put_new_log_in_place(&mut blocking_log).unwrap();
+    assert_eq!(fs::read(&directory.log_path).unwrap(), b"new");
+
+    let mut harmless_log = Some(());
+    fs::write(&directory.new_log_path, "newer").unwrap();
+    directory.put_new_log_in_place(&mut harmless_log).unwrap();
+    assert!(harmless_log.is_some());
 }

@@ -244,16 +244,18 @@ impl Wal {
         self.poisoned = true;
         new_log.sync()?;
         assert!(self.log.next_sequence <= new_log.log.next_sequence, "sequence numbers must never decrease");
-        self.directory.put_new_log_in_place()?;
-        let old_log = mem::replace(&mut self.log, new_log.log);
+        let mut old_log = Some(mem::replace(&mut self.log, new_log.log));
+        self.directory.put_new_log_in_place(&mut old_log)?;
 
         // Freeing a large file takes longer than a write can afford to wait, so do it on another thread, and gradually
         // unless disk space is short. If the thread can't be spawned, the file is closed here.
-        let has_ample_space =
-            self.free_space().is_some_and(|free_bytes| free_bytes > AMPLE_SPACE_FACTOR * old_log.length);
-        let _ = thread::Builder::new()
-            .name("old log".into())
-            .spawn(move || if has_ample_space { old_log.free_gradually() } else { drop(old_log) });
+        if let Some(old_log) = old_log {
+            let has_ample_space =
+                self.free_space().is_some_and(|free_bytes| free_bytes > AMPLE_SPACE_FACTOR * old_log.length);
+            let _ = thread::Builder::new()
+                .name("old log".into())
+                .spawn(move || if has_ample_space { old_log.free_gradually() } else { drop(old_log) });
+        }
 
         self.pending_group.clear();
         self.write_length_note()?;
