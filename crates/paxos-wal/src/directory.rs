@@ -129,13 +129,13 @@ impl Directory {
             .map_err(|error| io_error("write", &self.lock_path, error))
     }
 
-    /// Syncs all ancestor directories, because any of them may be new. They may have been created by this process, or
+    /// Syncs the ancestor directories, because any of them may be new. They may have been created by this process, or
     /// by an earlier one that crashed before it could sync them.
     fn sync_ancestors(&self) -> io::Result<()> {
-        for ancestor in fs::canonicalize(&self.path)?.ancestors().skip(1) {
-            match sync_directory(ancestor) {
-                // This process can't have created a directory that it can't access, so skip it.
-                Err(error) if error.kind() == ErrorKind::PermissionDenied => {}
+        for ancestor in ancestors_on_same_file_system(&self.path)? {
+            match sync_directory(&ancestor) {
+                // This process can't have created a directory that it can't access or write to, so skip it.
+                Err(error) if matches!(error.kind(), ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem) => {}
                 result => result?,
             }
         }
@@ -161,6 +161,29 @@ impl Drop for Directory {
             );
         }
     }
+}
+
+/// Returns the ancestors of `path`, up to the root of its file system. A node can't have created the directories above
+/// that, and they may be on a read-only volume, as `/` is on macOS.
+#[cfg(unix)]
+pub(crate) fn ancestors_on_same_file_system(path: &Path) -> io::Result<Vec<PathBuf>> {
+    use std::os::unix::fs::MetadataExt;
+
+    let device = fs::metadata(path)?.dev();
+    let mut ancestors = Vec::new();
+    for ancestor in fs::canonicalize(path)?.ancestors().skip(1) {
+        if fs::metadata(ancestor)?.dev() != device {
+            break;
+        }
+        ancestors.push(ancestor.to_owned());
+    }
+    Ok(ancestors)
+}
+
+/// Returns no ancestors, because only Unix can sync a directory.
+#[cfg(not(unix))]
+fn ancestors_on_same_file_system(_path: &Path) -> io::Result<Vec<PathBuf>> {
+    Ok(Vec::new())
 }
 
 /// Returns the free space in bytes on the disk that holds `path`, or `None` if it is unknown.

@@ -134,3 +134,10 @@ fn the_old_log_is_closed_only_if_it_blocks_the_rename() {
     directory.put_new_log_in_place(&mut harmless_log).unwrap();
     assert!(harmless_log.is_some());
 }
+
+#[test]
+#[cfg(target_os = "linux")]
+fn ancestors_are_synced_only_up_to_the_mount_point() {
+    let ancestors = crate::directory::ancestors_on_same_file_system("/proc/self/fd".as_ref()).unwrap();
+    assert_eq!(ancestors, [fs::canonicalize("/proc/self").unwrap(), "/proc".into()]);
+}
