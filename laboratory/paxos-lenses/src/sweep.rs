@@ -153,7 +153,7 @@ pub(crate) fn run_seeds(
 
     let worker = |sender: mpsc::Sender<_>| {
         while !stop.load(Relaxed) {
-            let claimed_seed = next_seed.fetch_update(Relaxed, Relaxed, |seed| (seed < end_seed).then(|| seed + 1));
+            let claimed_seed = next_seed.try_update(Relaxed, Relaxed, |seed| (seed < end_seed).then(|| seed + 1));
             let Ok(seed) = claimed_seed else { break };
 
             // Don't run too far ahead of a slow seed, because results take up memory while they wait to be added.

@@ -66,7 +66,7 @@ impl Usage {
         // An empty queue accepts any input, even one that exceeds the capacity.
         let add_if_fits =
             |used_bytes: usize| (used_bytes == 0 || used_bytes + bytes <= capacity).then_some(used_bytes + bytes);
-        self.bytes.fetch_update(Relaxed, Relaxed, add_if_fits).ok()?;
+        self.bytes.try_update(Relaxed, Relaxed, add_if_fits).ok()?;
         self.count.fetch_add(count, Relaxed);
         Some(Reservation { usage: Arc::clone(self), bytes, count })
     }
