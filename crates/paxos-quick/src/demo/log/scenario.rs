@@ -89,6 +89,7 @@ impl Scenario {
 
         // Kill the leader under generated load, with a period of steady running before and after each kill.
         let load = self.start_load(client_count, earlier_clients, Workload::generated(mix))?;
+        self.wait_for("the first write to be acknowledged", |_| (load.last_write_time() > 0).then_some(()))?;
         self.run_for(&load, STEADY_PERIOD)?;
         let mut failovers = Vec::new();
         for _ in 0..kill_count {
@@ -175,7 +176,7 @@ impl Scenario {
                     let pid = self.supervisor.pid(node).unwrap_or(0);
                     self.screen.print_line(&format!("  {node} at {address}, PID {pid}"))?;
                 }
-                let (leader, ballot) = self.wait_for_leader(None)?;
+                let (leader, ballot) = self.wait_for_leader()?;
                 return self.screen.print_timed(&format!("{leader} is the leader (ballot {ballot})"));
             }
 
@@ -190,7 +191,11 @@ impl Scenario {
     /// Kills the leader, waits for a new leader to acknowledge a write, and then restarts the killed node and waits for
     /// it to catch up.
     fn kill_leader(&mut self, load: &Load) -> anyhow::Result<Failover> {
-        let (old_leader, _) = self.wait_for_leader(None)?;
+        // The pause is measured from the last write before the kill, so that write should be recent.
+        let started_at = load.now();
+        self.wait_for("a write to be acknowledged", |_| (load.last_write_time() > started_at).then_some(()))?;
+
+        let (old_leader, _) = self.wait_for_leader()?;
         self.screen.print_heading(
             &format!("The leader, {old_leader}, is killed under load"),
             "The demo sends it SIGKILL. The other nodes see its connections close and elect a new leader.\n   \
@@ -203,7 +208,7 @@ impl Scenario {
         self.ready_nodes.remove(&old_leader);
         self.screen.print_timed(&format!("{old_leader} is dead"))?;
 
-        let (new_leader, ballot) = self.wait_for_leader(Some(old_leader))?;
+        let (new_leader, ballot) = self.wait_for_leader()?;
         let elected_at = load.now();
         self.screen.print_timed(&format!("{new_leader} is the new leader (ballot {ballot})"))?;
         self.wait_for("the new leader to acknowledge a write", |_| {
@@ -212,13 +217,10 @@ impl Scenario {
 
         // The killed node has caught up once it reaches the slot that the leader had applied just after the restart.
         self.restart_node(old_leader)?;
-        let leader_applied = self
-            .inspect()
-            .get(&new_leader)
-            .and_then(|reply| reply.as_ref().ok())
-            .map_or(0, |reply| reply.status.applied.0);
+        let applied_by = |scenario: &Self, node| Some(scenario.inspect().get(&node)?.as_ref().ok()?.status.applied.0);
+        let leader_applied = self.wait_for("the new leader's status", |scenario| applied_by(scenario, new_leader))?;
         let applied_slots = self.wait_for("the killed node to catch up", |scenario| {
-            let applied = scenario.inspect().get(&old_leader)?.as_ref().ok()?.status.applied.0;
+            let applied = applied_by(scenario, old_leader)?;
             (applied >= leader_applied).then_some(applied)
         })?;
         self.screen.print_timed(&format!(
@@ -248,11 +250,11 @@ impl Scenario {
         }
     }
 
-    /// Waits for a leader other than `excluded`, and returns it with its ballot.
-    fn wait_for_leader(&mut self, excluded: Option<NodeId>) -> anyhow::Result<(NodeId, String)> {
+    /// Waits for a leader among the running nodes, and returns it with its ballot.
+    fn wait_for_leader(&mut self) -> anyhow::Result<(NodeId, String)> {
         self.wait_for("a leader to be elected", |scenario| {
             let inspections = scenario.inspect();
-            let leader = leader(&inspections).filter(|leader| Some(*leader) != excluded)?;
+            let leader = leader(&inspections)?;
             let status = inspections.get(&leader)?.as_ref().ok()?.status;
             Some((leader, status.ballot?.to_string()))
         })
@@ -301,9 +303,12 @@ impl Scenario {
         })
     }
 
-    /// Asks every node for its status.
+    /// Asks every running node for its status. A killed node is left out, because Windows takes two seconds to refuse a
+    /// connection.
     fn inspect(&self) -> Inspected {
-        inspect(&self.supervisor.cluster.config(), Instant::now() + INSPECT_TIMEOUT)
+        let mut config = self.supervisor.cluster.config();
+        config.nodes.retain(|node, _| self.ready_nodes.contains(node));
+        inspect(&config, Instant::now() + INSPECT_TIMEOUT)
     }
 
     /// Waits until `condition` returns a value. Fails on a timeout, on Ctrl-C, or if a node exits unexpectedly.

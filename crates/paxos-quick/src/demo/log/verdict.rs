@@ -59,8 +59,8 @@ pub(super) struct Verdict {
     pub(super) checks: Checks,
     /// The number of operations that were rejected for exceeding each of the store's limits.
     rejections: BTreeMap<Failure, u64>,
-    /// For each failover, the longest time without an acknowledged write.
-    write_gaps: Vec<Duration>,
+    /// For each failover, the longest time without an acknowledged write, if it could be measured.
+    write_gaps: Vec<Option<Duration>>,
 }
 
 impl Verdict {
@@ -129,10 +129,11 @@ impl Verdict {
 
         for (failover, gap) in report.failovers.iter().zip(&self.write_gaps) {
             let Failover { old_leader: victim, new_leader, ballot, .. } = failover;
-            let gap_ms = gap.as_secs_f64() * 1e3;
-            screen.print_line(&format!(
-                "  Failover from {victim} to {new_leader} (ballot {ballot}): writes paused for {gap_ms:.0} ms."
-            ))?;
+            let pause = match gap {
+                Some(gap) => format!("writes paused for {:.0} ms", gap.as_secs_f64() * 1e3),
+                None => "the pause in writes could not be measured".to_owned(),
+            };
+            screen.print_line(&format!("  Failover from {victim} to {new_leader} (ballot {ballot}): {pause}."))?;
         }
 
         let results = &report.results;
@@ -152,7 +153,7 @@ impl Verdict {
             json!({
                 "killed": failover.old_leader.to_string(), "leader": failover.new_leader.to_string(),
                 "ballot": failover.ballot, "at_seconds": failover.killed_at as f64 / 1e9,
-                "without_acknowledged_write_ms": milliseconds(*gap),
+                "without_acknowledged_write_ms": gap.map(milliseconds),
             })
         });
         let rejections =
@@ -163,7 +164,7 @@ impl Verdict {
             "verdict": self.checks.verdict(),
             "checks": self.checks.to_json(),
             "why": self.checks.reasons.first(),
-            "fail_over_ms": self.write_gaps.iter().map(|gap| milliseconds(*gap)).collect::<Vec<_>>(),
+            "fail_over_ms": self.write_gaps.iter().map(|gap| gap.map(milliseconds)).collect::<Vec<_>>(),
             "kills": failovers.collect::<Vec<_>>(),
             "acknowledged_writes": results.acknowledged_writes,
             "answered": results.completed,
@@ -187,18 +188,22 @@ fn generated_calls(report: &RunReport) -> impl Iterator<Item = &Call> {
 }
 
 /// Returns the longest gap between two acknowledged writes that overlaps the failover. Such a gap starts before the new
-/// leader was known and ends after the old leader was killed.
-fn longest_write_gap(history: &[Call], failover: &Failover) -> Duration {
+/// leader was known and ends after the old leader was killed. Returns `None` unless writes were acknowledged both
+/// before and after the failover.
+fn longest_write_gap(history: &[Call], failover: &Failover) -> Option<Duration> {
     let acknowledgement_time = |call: &Call| match (&call.action, call.end) {
         (Action::Get { .. }, _) | (_, End::Failed(_) | End::Unknown) => None,
         (_, End::Returned(time)) => Some(time),
     };
     let mut times: Vec<u64> = history.iter().filter_map(acknowledgement_time).collect();
     times.sort_unstable();
+    if *times.first()? > failover.killed_at || *times.last()? <= failover.elected_at {
+        return None;
+    }
 
     let gaps = times.windows(2).map(|pair| (pair[0], pair[1]));
     let overlapping_gaps = gaps.filter(|&(start, end)| end > failover.killed_at && start <= failover.elected_at);
-    Duration::from_nanos(overlapping_gaps.map(|(start, end)| end - start).max().unwrap_or(0))
+    overlapping_gaps.map(|(start, end)| Duration::from_nanos(end - start)).max()
 }
 
 /// Counts the failed operations that each of the store's limits can explain. Operations that failed for any other
@@ -365,12 +370,14 @@ mod tests {
             elected_at,
         };
 
-        assert_eq!(longest_write_gap(&history, &failover(30, 80)), Duration::from_nanos(55));
+        assert_eq!(longest_write_gap(&history, &failover(30, 80)), Some(Duration::from_nanos(55)));
         assert_eq!(
             longest_write_gap(&history, &failover(36, 85)),
-            Duration::from_nanos(55),
+            Some(Duration::from_nanos(55)),
             "it began before the kill"
         );
-        assert_eq!(longest_write_gap(&[], &failover(30, 80)), Duration::ZERO);
+        assert_eq!(longest_write_gap(&[], &failover(30, 80)), None);
+        assert_eq!(longest_write_gap(&history, &failover(5, 25)), None, "no write precedes the kill");
+        assert_eq!(longest_write_gap(&history, &failover(92, 400)), None, "no write follows the election");
     }
 }
