@@ -23,8 +23,10 @@ use paxos_kv::client::{Client, Config, Error};
 use paxos_server::tools::target;
 use tokio::sync::{Notify, futures::Notified};
 
+mod open_files;
 mod workload;
 
+pub(crate) use open_files::allow_connections;
 pub use workload::{ALL_WRITE_KINDS, Mix, Step, Workload, final_reads};
 
 /// The configuration of a [`Load`].
@@ -101,8 +103,10 @@ impl Load {
     ///
     /// # Errors
     ///
-    /// If the clients' thread can't be started.
+    /// If the clients' thread can't be started, or if the limit on open files is too low and can't be raised.
     pub fn start(plan: Plan) -> io::Result<Self> {
+        allow_connections(plan.connections.min(plan.clients), plan.config.nodes.len())?;
+
         let (history_start_time, earlier_clients) = plan.history_start;
         let shared = Arc::new(SharedState {
             client_count: AtomicU64::new(earlier_clients),

@@ -21,7 +21,7 @@ use paxos_text::{lines, read, read_file};
 
 use super::{OutputDirectory, screen::Screen};
 use crate::{
-    load::Step,
+    load::{Step, allow_connections},
     output::{called, invalid, quoted, save_history},
 };
 
@@ -73,6 +73,8 @@ impl StoreDemo {
     /// Sets up a cluster that uses `protocol`, runs the demo and prints the verdict.
     pub(super) fn run(self, protocol: Protocol) -> anyhow::Result<ExitCode> {
         let user_commands = self.read_commands().map_err(invalid)?;
+        allow_connections(self.clients, self.nodes.into()).map_err(invalid)?;
+
         let stop_with_stdin = false;
         let events = Events::with_signals(stop_with_stdin)?;
         let directory = OutputDirectory::new(self.data.as_deref(), "--data", "paxos-demo-", self.keep)?;

@@ -79,7 +79,7 @@ impl LoadCommand {
         }
 
         let progress_bar = styled_bar("{bar:30} {pos}/{len} s, {msg}", self.seconds, self.target.json());
-        let load = Load::start(plan)?;
+        let load = Load::start(plan).map_err(|error| self.target.failed(error, /* is_outcome_unknown */ false))?;
         let end_time = Instant::now() + Duration::from_secs(self.seconds);
 
         // When the time is up, the clients still wait for their outstanding responses. That can take a long time if the
