@@ -53,12 +53,12 @@ fn examples_dir() -> &'static Path {
 /// changed since the last build, which can happen when only these tests were built.
 pub(crate) fn example_command(name: &str) -> Command {
     let test_binary = current_exe().expect("this test is a file");
-    let binary =
-        test_binary.parent().expect("target/…/deps").with_file_name("examples").join(format!("{name}{EXE_SUFFIX}"));
+    // Cargo documents that examples go to `target/debug/examples`, but not how deep below `target/debug` a test is.
+    let mut candidates = test_binary.ancestors().map(|dir| dir.join("examples").join(format!("{name}{EXE_SUFFIX}")));
+    let binary = candidates.find(|path| path.is_file()).filter(|path| is_up_to_date(path));
 
-    let mut command = Command::new(&binary);
-    if !is_up_to_date(&binary) {
-        command = Command::new(env!("CARGO"));
+    let mut command = Command::new(binary.as_deref().unwrap_or(env!("CARGO").as_ref()));
+    if binary.is_none() {
         command.args(["run", "--quiet", "--package", "examples", "--example", name]);
     }
     command.env_remove("RUST_LOG");
@@ -80,7 +80,9 @@ fn is_up_to_date(binary: &Path) -> bool {
     let (Some(build_time), Some((_, sources))) = (modified_time(binary), dep_info.split_once(": ")) else {
         return false;
     };
-    sources
-        .split_whitespace()
-        .all(|source| modified_time(source.as_ref()).is_some_and(|modified| modified <= build_time))
+
+    // As in a Makefile, spaces separate the paths, and a space within a path is escaped with a backslash.
+    let sources = sources.trim_end().replace("\\ ", "\0");
+    let mut paths = sources.split(' ').map(|path| path.replace('\0', " "));
+    paths.all(|path| modified_time(path.as_ref()).is_some_and(|modified| modified <= build_time))
 }
