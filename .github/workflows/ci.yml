@@ -44,3 +44,18 @@ jobs:
       - uses: Swatinem/rust-cache@v2
       - run: cargo paxos demo
       - run: cargo test
+  # Students have the latest Rust, and cargo repeats any warning before every command.
+  latest-rust:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-latest
+    timeout-minutes: 45
+    defaults:
+      run: { shell: bash } # sets pipefail
+    env: { RUSTUP_TOOLCHAIN: stable, CARGO_TERM_COLOR: never }
+    steps:
+      - uses: actions/checkout@v5
+      - run: rustup update stable
+      - run: cargo paxos demo 2>&1 | tee output.txt
+      - run: cargo test 2>&1 | tee --append output.txt
+      # Unlike `-D warnings`, this also catches cargo's own warnings.
+      - run: if grep -A4 '^warning' output.txt; then exit 1; fi
