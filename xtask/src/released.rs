@@ -29,9 +29,10 @@ pub(crate) fn run(root: &Path, revision: &str, only_library: Option<&str>) -> Re
     );
 
     for library in &libraries {
+        let parent = if LABORATORY_LIBRARIES.contains(&library.as_str()) { "laboratory" } else { "crates" };
         ensure!(
-            root.join("crates").join(library).is_dir(),
-            "the library {library} was released at {revision}, but crates/{library} no longer exists"
+            root.join(parent).join(library).is_dir(),
+            "the library {library} was released at {revision}, but {parent}/{library} no longer exists"
         );
     }
 
@@ -108,19 +109,24 @@ fn install_tool(root: &Path) -> Result<PathBuf> {
 /// with.
 fn list_libraries(root: &Path, revision: &str) -> Result<Vec<String>> {
     let mut git = Command::new("git");
-    git.args(["ls-tree", "-d", "--name-only", "--end-of-options", &format!("{revision}:crates")]);
+    git.args(["ls-tree", "-d", "--name-only", "--end-of-options", revision, "crates/"]);
+    git.args(LABORATORY_LIBRARIES.map(|name| format!("laboratory/{name}")));
     let listing = git.current_dir(root).output().context("cannot start git")?;
     ensure!(
         listing.status.success(),
-        "cannot find revision {revision}, or it has no `crates` directory\n\
+        "cannot find revision {revision}\n\
          help: if this is a shallow clone, run `git fetch --unshallow`"
     );
 
     let crate_dirs = String::from_utf8_lossy(&listing.stdout);
     let is_released_library =
         |name: &&str| !PROGRAM_CRATES.contains(name) && ![INTERNAL_CRATE, "paxos-tag"].contains(name);
-    Ok(crate_dirs.lines().filter(is_released_library).map(str::to_owned).collect())
+    let names = crate_dirs.lines().filter_map(|dir| dir.rsplit('/').next());
+    Ok(names.filter(is_released_library).map(str::to_owned).collect())
 }
+
+/// The crates in `laboratory/` that the examples import, and that users may therefore import too.
+const LABORATORY_LIBRARIES: [&str; 2] = ["paxos-bench", "paxos-check"];
 
 /// The crates in `crates/` that are programs, whose items users don't import.
 const PROGRAM_CRATES: [&str; 3] = ["paxos-cli", "paxos-etcd", "paxos-quick"];
