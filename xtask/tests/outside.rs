@@ -258,11 +258,14 @@ impl ExternalPrograms<'_> {
         run(self.cargo(&name, "test").arg("--doc"));
     }
 
-    /// Creates and runs a copy of `example`. An example that needs arguments is only type-checked.
+    /// Creates, formats, tests and runs a copy of `example`. An example that needs arguments isn't run.
     fn run_copied_example(&self, example: &Example) {
         let name = format!("copy-of-{}", example.name);
         let files: Vec<_> = example.files.iter().map(|(path, text)| (*path, text.as_str())).collect();
         self.create_package(&name, &example.dependencies, &files);
+
+        run(cargo_in(&self.dir.join(&name)).arg("fmt"));
+        run(&mut self.cargo(&name, "test"));
 
         let needs_arguments = example.dependencies.contains("\nclap = ");
         run(&mut self.cargo(&name, if needs_arguments { "check" } else { "run" }));

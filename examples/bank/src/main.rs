@@ -15,6 +15,9 @@
 //! anyhow = "1"
 //! clap = { version = "4", features = ["derive"] }
 //! serde = { version = "1", features = ["derive"] }
+//!
+//! [dev-dependencies]
+//! paxos-server = { git = "URL", rev = "COMMIT", features = ["simulation"] }
 //! ```
 
 use std::{
@@ -132,9 +135,6 @@ fn main() -> anyhow::Result<ExitCode> {
     }
     Ok(ExitCode::SUCCESS)
 }
-
-#[cfg(test)]
-mod latency;
 
 #[cfg(test)]
 mod tests {

@@ -4,11 +4,30 @@
 use std::time::Instant;
 
 use paxos_server::{
-    Config, Replicated,
+    Config, Replicated, StateMachine,
     client::{self, Client},
 };
+use serde::{Deserialize, Serialize};
 
-use super::{Bank, Command};
+/// A single account, whose commands are deposits.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+struct Account(u64);
+
+impl StateMachine for Account {
+    const NAME: &'static str = "account/1";
+    type Command = u64;
+    type Query = ();
+    type Answer = u64;
+
+    fn apply(&mut self, amount: u64) -> u64 {
+        self.0 += amount;
+        self.0
+    }
+
+    fn read(&self, (): ()) -> u64 {
+        self.0
+    }
+}
 
 #[tokio::test]
 #[ignore = "measures: cargo test --release -p bank latency -- --ignored --nocapture"]
@@ -17,7 +36,7 @@ async fn measure_apply_latency() -> anyhow::Result<()> {
     let mut nodes = Vec::new();
     let configs = Config::on_loopback(&directory, 3)?;
     for config in &configs {
-        nodes.push(Replicated::<Bank>::start(config.clone()).await?);
+        nodes.push(Replicated::<Account>::start(config.clone()).await?);
     }
 
     let addresses = configs[0].peers().map(|(id, address)| (id, address.parse().unwrap())).collect();
@@ -28,16 +47,17 @@ async fn measure_apply_latency() -> anyhow::Result<()> {
     let mut access_paths =
         [("the leader's handle", Some(&nodes[0])), ("a follower's handle", Some(&nodes[1])), ("a client", None)]
             .map(|(name, handle)| (name, handle, Vec::new()));
+    let mut deposits = 0;
     for _ in 0..ROUNDS {
         for (_, handle, latencies) in &mut access_paths {
-            let command = Command::Deposit { to: "ann".into(), amount: 1 };
             let start = Instant::now();
-            let response = match handle {
-                Some(handle) => handle.apply(command).await?,
-                None => client.apply::<Bank>(&command).await?,
+            let balance = match handle {
+                Some(handle) => handle.apply(1).await?,
+                None => client.apply::<Account>(&1).await?,
             };
             latencies.push(start.elapsed());
-            assert!(response.is_ok());
+            deposits += 1;
+            assert_eq!(balance, deposits);
         }
     }
 
