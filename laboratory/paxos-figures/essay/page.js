@@ -33,7 +33,8 @@ function optional(use) {
 const { width, labels, scenes, parts } = JSON.parse(element("essay").textContent ?? "");
 
 /** @param {number} position @returns {string} */
-const textAt = (position) => (typeof parts[position] === "string" ? parts[position] : parts[position].map(textAt).join(""));
+const textAt = (position) =>
+  typeof parts[position] === "string" ? parts[position] : parts[position].map(textAt).join("");
 
 /** @param {number} position @returns {State} */
 function stateAt(position) {
@@ -42,7 +43,14 @@ function stateAt(position) {
   const moves = [];
   for (let at = 0; at < next.length; at += 2) {
     const [button, story, band, bandHeight, target] = parts[next[at]];
-    moves.push({ button: textAt(button), story: textAt(story), band: textAt(band), height: bandHeight, target: textAt(target), to: next[at + 1] });
+    moves.push({
+      button: textAt(button),
+      story: textAt(story),
+      band: textAt(band),
+      height: bandHeight,
+      target: textAt(target),
+      to: next[at + 1],
+    });
   }
   return { present: textAt(present), height, about: textAt(about), won: textAt(won), best: best - 1, moves };
 }
@@ -73,7 +81,11 @@ const screen = () => scenes[scene].screens[position];
 const isPlayground = () => screen().runs.length > 1;
 
 function progress(of = screen()) {
-  const known = progresses.get(of) ?? { path: of.runs[0]?.path.slice(0, of.runs[0].given) ?? [], picked: null, done: new Set() };
+  const known = progresses.get(of) ?? {
+    path: of.runs[0]?.path.slice(0, of.runs[0].given) ?? [],
+    picked: null,
+    done: new Set(),
+  };
   progresses.set(of, known);
   return known;
 }
@@ -101,7 +113,10 @@ function restart(next) {
 }
 
 function followAddress() {
-  scene = Math.max(scenes.findIndex(({ id }) => location.hash === `#${id}`), 0);
+  scene = Math.max(
+    scenes.findIndex(({ id }) => location.hash === `#${id}`),
+    0,
+  );
   if (location.href !== address()) optional(() => history.replaceState(null, "", address()));
   restart(scene);
   isFromAddress = true;
@@ -211,34 +226,72 @@ function prose() {
 /** The title screen, and a screen that an address has opened, offer the saved place if it is another one. @returns {Control[]} */
 function resume() {
   if (scene + position > 0 && !isFromAddress) return [];
-  const place = optional(() => (localStorage.getItem(PLACE_KEY) === placeAsText() ? undefined : storedPlace(localStorage)));
-  return place ? [{ name: `${labels.resume} ${scenes[place.scene].title}`, kind: "resume", action: () => returnTo(place) }] : [];
+  const place = optional(() =>
+    localStorage.getItem(PLACE_KEY) === placeAsText() ? undefined : storedPlace(localStorage),
+  );
+  return place
+    ? [{ name: `${labels.resume} ${scenes[place.scene].title}`, kind: "resume", action: () => returnTo(place) }]
+    : [];
 }
 
 /** @param {Run} run @returns {View} */
 function task(run) {
   const { path, picked, done } = progress();
   const { made, state } = play(run, path);
-  const story = run.given < path.length ? `<p>${extra === "rewound" ? `${labels.rewound} ` : ""}${made[made.length - 1].story}</p>` : "";
+  const story =
+    run.given < path.length
+      ? `<p>${extra === "rewound" ? `${labels.rewound} ` : ""}${made[made.length - 1].story}</p>`
+      : "";
   const hint = box("hint", screen().hint ?? "");
-  const again = labelled("try-again", () => { path.splice(run.given); });
+  const again = labelled("try-again", () => {
+    path.splice(run.given);
+  });
   const onward = isPlayground() ? [{ ...next(), kind: "" }] : [];
   if (state.won) {
     if (picked) done.add(picked);
     const unseen = screen().runs.findIndex((_, number) => number > 0 && !done.has(number));
     const more = [{ name: labels["another-rule"], action: () => pick(unseen), kind: "primary" }, ...onward];
-    return { html: story + box("won", `<strong>✓</strong> ${state.won}`), moves: [], controls: unseen < 0 ? [again, next()] : more };
+    return {
+      html: story + box("won", `<strong>✓</strong> ${state.won}`),
+      moves: [],
+      controls: unseen < 0 ? [again, next()] : more,
+    };
   }
-  if (state.moves.length === 0) return { html: `${story}<p>${labels.missed}</p>${hint}`, moves: [], controls: [{ ...again, kind: "primary" }, SHOW_ME, ...onward] };
-  const goal = picked ? `${labels["rule-is-off"]} <s>${rule(picked)}</s>` : isPlayground() && story ? labels["all-rules"] : screen().text;
-  const controls = [labelled("hint", () => { extra = "hint"; }), SHOW_ME, ...onward];
-  return { html: story + (extra === "hint" && !picked ? "" : box("task", goal)) + (extra === "hint" ? hint : ""), moves: controlsOf(state, path), controls };
+  if (state.moves.length === 0)
+    return {
+      html: `${story}<p>${labels.missed}</p>${hint}`,
+      moves: [],
+      controls: [{ ...again, kind: "primary" }, SHOW_ME, ...onward],
+    };
+  const goal = picked
+    ? `${labels["rule-is-off"]} <s>${rule(picked)}</s>`
+    : isPlayground() && story
+      ? labels["all-rules"]
+      : screen().text;
+  const controls = [
+    labelled("hint", () => {
+      extra = "hint";
+    }),
+    SHOW_ME,
+    ...onward,
+  ];
+  return {
+    html: story + (extra === "hint" && !picked ? "" : box("task", goal)) + (extra === "hint" ? hint : ""),
+    moves: controlsOf(state, path),
+    controls,
+  };
 }
 
 /** A control for each move, which adds it to `path`. @param {State} state @param {number[]} path @returns {Control[]} */
 function controlsOf(state, path) {
-  return state.moves.map(({ button, band, target }, move) =>
-    ({ name: button, action: () => { path.push(move); }, kind: band.includes("box bad") ? "fault" : "move", target }));
+  return state.moves.map(({ button, band, target }, move) => ({
+    name: button,
+    action: () => {
+      path.push(move);
+    },
+    kind: band.includes("box bad") ? "fault" : "move",
+    target,
+  }));
 }
 
 /** The words of a rule, from the card of all rules. @param {number} number */
@@ -254,14 +307,27 @@ function choice() {
     const { made, state } = play(run, path);
     const story = `<p>${made[made.length - 1].story}</p>`;
     const trial = box("task", `${labels.watch} <strong>${repairs[picked].label}</strong>`);
-    if (state.moves.length > 0) return { html: story + trial, moves: [], controls: [next(() => { path.push(0); })] };
+    if (state.moves.length > 0)
+      return {
+        html: story + trial,
+        moves: [],
+        controls: [
+          next(() => {
+            path.push(0);
+          }),
+        ],
+      };
     done.add(picked);
     const controls = [{ name: labels["choose-again"], action: () => pick(null), kind: "primary" }, SHOW_ME];
     return { html: story + box("wrong", `<strong>✗</strong> ${repairs[picked].result.text}`), moves: [], controls };
   }
   const moves = repairs.map(({ label }, repair) => {
     const sign = repair === picked ? "✓ " : done.has(repair) ? "✗ " : "";
-    return { name: sign + label, action: () => pick(repair), kind: repair !== picked && (sign || picked !== null) ? "repair tried" : "repair" };
+    return {
+      name: sign + label,
+      action: () => pick(repair),
+      kind: repair !== picked && (sign || picked !== null) ? "repair tried" : "repair",
+    };
   });
   if (picked === null) return { html: box("task", text), moves, controls: [SHOW_ME] };
   return { html: box("won", `<strong>✓</strong> ${repairs[picked].result.text}`), moves, controls: [next()] };
@@ -274,10 +340,17 @@ function shown() {
   const run = openRun();
   if (run) return { run, path: progress().path };
   if (screen().text.includes("<ol>")) return undefined;
-  const last = screens.slice(0, position + 1).filter((it) => it.runs.length > 0).pop();
+  const last = screens
+    .slice(0, position + 1)
+    .filter((it) => it.runs.length > 0)
+    .pop();
   if (!last) return screens.flatMap((it) => it.runs).map((first) => ({ run: first, path: [] }))[0];
   const isOwn = last.hint && play(last.runs[0], progress(last).path).state.won;
-  return { run: last.runs[0], path: isOwn ? progress(last).path : last.runs[0].path, caption: last.hint ? "" : last.caption };
+  return {
+    run: last.runs[0],
+    path: isOwn ? progress(last).path : last.runs[0].path,
+    caption: last.hint ? "" : last.caption,
+  };
 }
 
 /** What stays fixed while the reader makes the moves of one run, so that the nodes stay in place: the scale of the picture, and the
@@ -345,7 +418,8 @@ function drawPicture(isAfterMove, moves) {
   const { made, state } = play(what.run, what.path);
   let [groups, top] = ["", 0];
   made.forEach(({ band, height }, at) => {
-    const mark = at + 1 === what.run.decisive ? `<rect class="decisive" width="${width}" height="${height}"></rect>` : "";
+    const mark =
+      at + 1 === what.run.decisive ? `<rect class="decisive" width="${width}" height="${height}"></rect>` : "";
     groups += `<g transform="translate(0 ${top})" class="${isAfterMove && at + 1 === made.length ? "new" : ""}">${mark}${band}</g>`;
     top += height;
   });
@@ -356,7 +430,8 @@ function drawPicture(isAfterMove, moves) {
   // The frame shows the end of the run. But a finished run keeps its decisive move in view.
   frame.scrollTop = frame.scrollHeight;
   const decisive = picture.querySelector(".decisive");
-  if (decisive && !openRun()) frame.scrollTop -= Math.max(0, frame.getBoundingClientRect().top - decisive.getBoundingClientRect().top);
+  if (decisive && !openRun())
+    frame.scrollTop -= Math.max(0, frame.getBoundingClientRect().top - decisive.getBoundingClientRect().top);
 }
 
 /** @param {Control} control */
@@ -373,7 +448,8 @@ function button({ name, key = "", action, kind = "", target = "" }) {
     // The keyboard stays at the same control, or else goes to the most likely one.
     const controls = [...element("actions").querySelectorAll("button")];
     const same = controls.find((it) => key && it.dataset.key === key && !kind);
-    const likely = controls.find((it) => it.className === "primary") ?? controls.find((it) => it.className) ?? controls[0];
+    const likely =
+      controls.find((it) => it.className === "primary") ?? controls.find((it) => it.className) ?? controls[0];
     if (hadFocus) (same ?? likely)?.focus({ preventScroll: true });
   });
   return control;
@@ -381,13 +457,18 @@ function button({ name, key = "", action, kind = "", target = "" }) {
 
 function drawSwitches() {
   const { picked, done } = progress();
-  fill("switches", screen().runs.slice(1).map((_, at) => {
-    const [number, key] = [at + 1, `rule-${at + 1}`];
-    const name = `${done.has(number) ? "✓" : number} ${labels[key]}`;
-    const control = button({ name, key, action: () => pick(number === picked ? null : number) });
-    control.setAttribute("aria-pressed", String(number === picked));
-    return Object.assign(control, { title: rule(number) });
-  }));
+  fill(
+    "switches",
+    screen()
+      .runs.slice(1)
+      .map((_, at) => {
+        const [number, key] = [at + 1, `rule-${at + 1}`];
+        const name = `${done.has(number) ? "✓" : number} ${labels[key]}`;
+        const control = button({ name, key, action: () => pick(number === picked ? null : number) });
+        control.setAttribute("aria-pressed", String(number === picked));
+        return Object.assign(control, { title: rule(number) });
+      }),
+  );
 }
 
 /** A click on an envelope or a node makes its move. If it has several, their buttons are marked. */
@@ -435,21 +516,24 @@ function draw(isAfterMove = false) {
   if (!element("edition").hidden) element("edition").setAttribute("href", `${element("edition").dataset.file}#${id}`);
 }
 
-fill("scenes", scenes.map(({ id, title }, at) => {
-  const sign = at === 0 ? "⌂" : at + 1 === scenes.length ? "✓" : id.match(/^\d+/)?.[0] ?? "★";
-  const link = Object.assign(document.createElement("a"), { href: `#${id}`, textContent: sign, title });
-  link.setAttribute("aria-label", title);
-  // In a preview, following the link would replace the essay with the page around it.
-  link.addEventListener("click", (event) => {
-    if (event.altKey || event.ctrlKey || event.metaKey || event.shiftKey) return;
-    event.preventDefault();
-    [extra, isFromAddress] = [null, false];
-    restart(at);
-    draw();
-    savePlace();
-  });
-  return link;
-}));
+fill(
+  "scenes",
+  scenes.map(({ id, title }, at) => {
+    const sign = at === 0 ? "⌂" : at + 1 === scenes.length ? "✓" : (id.match(/^\d+/)?.[0] ?? "★");
+    const link = Object.assign(document.createElement("a"), { href: `#${id}`, textContent: sign, title });
+    link.setAttribute("aria-label", title);
+    // In a preview, following the link would replace the essay with the page around it.
+    link.addEventListener("click", (event) => {
+      if (event.altKey || event.ctrlKey || event.metaKey || event.shiftKey) return;
+      event.preventDefault();
+      [extra, isFromAddress] = [null, false];
+      restart(at);
+      draw();
+      savePlace();
+    });
+    return link;
+  }),
+);
 
 addEventListener("hashchange", () => {
   extra = null;

@@ -4,8 +4,12 @@
  * scripts know it. */
 const COUNT = /^# (\d+) lines\n/;
 
-export const CUT_SHORT = "This link was cut short, so the end of its run is missing. Some mail programs truncate long links. Ask the sender to use “Copy script” and send you the run as a file.";
-export const MAY_BE_CUT = CUT_SHORT.replace("was cut short, so the end of its run is", "seems to be cut short, so the end of its run may be");
+export const CUT_SHORT =
+  "This link was cut short, so the end of its run is missing. Some mail programs truncate long links. Ask the sender to use “Copy script” and send you the run as a file.";
+export const MAY_BE_CUT = CUT_SHORT.replace(
+  "was cut short, so the end of its run is",
+  "seems to be cut short, so the end of its run may be",
+);
 
 /** @param {string} text */
 const linesOf = (text) => text.split("\n").length - 1;
@@ -23,7 +27,8 @@ export function inAddress(hash) {
   // The last line of a link that was cut can be another command than it was: `cut n1 n2` becomes `cut n1`.
   const whole = decoded(encoded.slice(0, encoded.toUpperCase().lastIndexOf("%0A") + 1).replace(/%$/, "%0A")) ?? "";
   const [first, count] = COUNT.exec(whole) ?? [""];
-  if (text === null || linesOf(whole) <= Number(count)) return { script: whole.slice(first.length), at: Number(at), damage: CUT_SHORT };
+  if (text === null || linesOf(whole) <= Number(count))
+    return { script: whole.slice(first.length), at: Number(at), damage: CUT_SHORT };
   // Older links have no count, but their scripts end with a whole line.
   return { script: text.slice(first.length), at: Number(at), damage: count || text.endsWith("\n") ? null : MAY_BE_CUT };
 }

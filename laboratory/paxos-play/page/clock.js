@@ -42,8 +42,9 @@ export class Clock {
   constructor(run, page) {
     this.run = run;
     this.page = page;
-    for (const id of ["picture", "moments"]) get(id).addEventListener("pointerdown", () => this.isPressed = true);
-    for (const type of ["pointerup", "pointercancel"]) addEventListener(type, () => setTimeout(() => this.isPressed = false));
+    for (const id of ["picture", "moments"]) get(id).addEventListener("pointerdown", () => (this.isPressed = true));
+    for (const type of ["pointerup", "pointercancel"])
+      addEventListener(type, () => setTimeout(() => (this.isPressed = false)));
     get("settings").addEventListener("input", () => {
       this.wanted = this.timing;
       this.due = 0;
@@ -105,7 +106,10 @@ export class Clock {
     if (isBusy || this.isPressed) return;
     this.passed += passed;
     if (this.passed >= STEP || !prefersStill()) {
-      this.now = Math.min(this.now + this.passed / SLOWER * 1000 / Number(input("speed").value), Math.max(this.now, end));
+      this.now = Math.min(
+        this.now + ((this.passed / SLOWER) * 1000) / Number(input("speed").value),
+        Math.max(this.now, end),
+      );
       this.passed = 0;
       this.paint();
     }
@@ -121,12 +125,14 @@ export class Clock {
   }
 
   async tick() {
-    const broken = (/** @type {Answer | null} */ answer) => answer?.view.invariants.filter((light) => light.broken_by !== null).length ?? 0;
+    const broken = (/** @type {Answer | null} */ answer) =>
+      answer?.view.invariants.filter((light) => light.broken_by !== null).length ?? 0;
     const [before, { timing, added }] = [this.run.answer, this];
     // A command of the student and other settings make another future. So does the clock in a run that had none.
     const future = this.wanted !== null || !this.run.isTimed ? [] : null;
     this.isAdding = added !== null;
-    const { due, problem } = await this.run.tick(Math.floor(this.now), timing, added?.map((command) => this.stamped(command)) ?? future)
+    const { due, problem } = await this.run
+      .tick(Math.floor(this.now), timing, added?.map((command) => this.stamped(command)) ?? future)
       .catch((error) => ({ due: null, problem: String(error.message) }));
     const { answer } = this.run;
     if (added !== null) Object.assign(this, { added: null, isAdding: false });
@@ -135,7 +141,7 @@ export class Clock {
       return this.run.refresh(problem);
     }
     if (!answer || (this.wanted && !isSame(this.wanted, timing))) return; // the next frame asks again
-    this.due = answer.at < answer.commands.length ? timeOf(answer.commands[answer.at]) ?? 0 : due;
+    this.due = answer.at < answer.commands.length ? (timeOf(answer.commands[answer.at]) ?? 0) : due;
   }
 
   /** @param {Answer} answer */
@@ -150,7 +156,11 @@ export class Clock {
     for (const id of /** @type {const} */ (["timeout", "delay"])) {
       const value = timing?.[id] ?? Number(input(id).defaultValue);
       // A script can have settings outside the usual range.
-      Object.assign(input(id), { min: Math.min(Number(input(id).min), value), max: Math.max(Number(input(id).max), value), value });
+      Object.assign(input(id), {
+        min: Math.min(Number(input(id).min), value),
+        max: Math.max(Number(input(id).max), value),
+        value,
+      });
     }
     const { timeout, delay } = this.timing;
     get("timeout-is").textContent = `${timeout} to ${2 * timeout} ms`;

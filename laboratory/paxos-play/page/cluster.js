@@ -30,7 +30,10 @@ export class Cluster {
     /** @type {Hands} */
     this.hands = { ...owner, next: null, selected: null, select: (what, event) => this.select(what, event) };
     onResize("ring", () => this.redraw());
-    addEventListener("keydown", (event) => event.key === "Escape" && !document.querySelector("dialog[open]") && this.select(null));
+    addEventListener(
+      "keydown",
+      (event) => event.key === "Escape" && !document.querySelector("dialog[open]") && this.select(null),
+    );
     get("ring").addEventListener("click", (event) => event.target === event.currentTarget && this.select(null));
   }
 
@@ -42,11 +45,14 @@ export class Cluster {
     this.looks = "";
     const { selected } = hands;
     const hasFocus = ["ring", "selected"].some((id) => get(id).contains(document.activeElement));
-    const isGone = selected !== null && !view.nodes.some(({ name }) => name === selected) && !view.messages.some((it) => link(it) === selected && hasReceiver(it, view));
+    const isGone =
+      selected !== null &&
+      !view.nodes.some(({ name }) => name === selected) &&
+      !view.messages.some((it) => link(it) === selected && hasReceiver(it, view));
     if (isGone) hands.selected = null;
     // Without a table, only its selection shows the state of the node.
     if (view.table === null) hands.selected = view.nodes[0].name;
-    hands.next = isAsking ? null : guide.next?.command ?? null;
+    hands.next = isAsking ? null : (guide.next?.command ?? null);
     document.body.dataset.nodes = String(view.nodes.length);
     slots(view, isAnswered && !isAsking);
     client(view, hands);
@@ -60,7 +66,11 @@ export class Cluster {
 
   /** Shows the nodes and the table while the clock runs. `motion.js` draws the messages then. @param {Answer} answer */
   glance({ view, at }) {
-    const looks = JSON.stringify([view.links, view.client === null, view.nodes.map((it) => [it.up, it.leads, it.is_taking_over, it.role, it.promised, it.disk.at(-1)?.synced])]);
+    const looks = JSON.stringify([
+      view.links,
+      view.client === null,
+      view.nodes.map((it) => [it.up, it.leads, it.is_taking_over, it.role, it.promised, it.disk.at(-1)?.synced]),
+    ]);
     Object.assign(this, { view: { ...view, messages: [] }, voters: [], at });
     this.hands.next = null;
     document.body.dataset.nodes = String(view.nodes.length);

@@ -91,7 +91,11 @@ export function remember(key, list) {
  * @param {HTMLElement} parent @param {...(Child | Child[])} children */
 export function fill(parent, ...children) {
   const focused = parent.contains(document.activeElement) ? document.activeElement : null;
-  const near = [focused, focused?.closest("li")?.nextElementSibling?.querySelector("[data-key]"), focused?.closest("[tabindex]")];
+  const near = [
+    focused,
+    focused?.closest("li")?.nextElementSibling?.querySelector("[data-key]"),
+    focused?.closest("[tabindex]"),
+  ];
   // A tap must not scroll the page.
   const preventScroll = !focused?.matches(":focus-visible");
   const old = keyed(parent);
@@ -105,7 +109,9 @@ export function fill(parent, ...children) {
   }
   if (!focused) return;
   const around = focused.matches("summary") ? now.get(focused.closest("details")?.dataset.key ?? "") : null;
-  const again = around?.querySelector("summary") ?? near.map((element) => element instanceof HTMLElement && now.get(element.dataset.key ?? "")).find(Boolean);
+  const again =
+    around?.querySelector("summary") ??
+    near.map((element) => element instanceof HTMLElement && now.get(element.dataset.key ?? "")).find(Boolean);
   (again || get("next")).focus({ preventScroll });
 }
 

@@ -24,7 +24,9 @@ function become(old, now) {
 export function draw(paper, { view, at }, open, go) {
   get("drawing").hidden = view.table === null;
   paper.hidden = view.drawing === "";
-  get("about-drawing").textContent = paper.hidden ? "The diagram isn't shown for timed runs of more than 1,000 steps." : "Time runs from top to bottom. Click a moment to go back to it.";
+  get("about-drawing").textContent = paper.hidden
+    ? "The diagram isn't shown for timed runs of more than 1,000 steps."
+    : "Time runs from top to bottom. Click a moment to go back to it.";
   if (view.drawing === "") return;
   const now = new DOMParser().parseFromString(view.drawing, "image/svg+xml").documentElement;
   const [heads, svg] = paper.querySelectorAll("svg");

@@ -52,18 +52,29 @@ function foundByAnother({ commands, at, view }) {
   const done = commands.slice(0, at);
   if (!done.includes("request n1 propose blue")) return "n1 has not been asked to propose blue.";
   const hasVote = view.nodes.slice(1).some(({ accepted }) => accepted.some((vote) => /^(s\d+: )?blue /.test(vote)));
-  if (!done.includes("crash n1")) return hasVote ? "Another node has voted for blue. Now crash n1." : "No other node has voted for blue.";
-  if (done.some((command) => /^request n[2-9] propose blue$/.test(command))) return "You asked another node to propose blue. Go back and give it a different value.";
-  const learned = view.nodes.slice(1).flatMap((node) => node.learned).map((value) => value.replace(/^s\d+: /, "")).filter((value) => value !== "no-op");
+  if (!done.includes("crash n1"))
+    return hasVote ? "Another node has voted for blue. Now crash n1." : "No other node has voted for blue.";
+  if (done.some((command) => /^request n[2-9] propose blue$/.test(command)))
+    return "You asked another node to propose blue. Go back and give it a different value.";
+  const learned = view.nodes
+    .slice(1)
+    .flatMap((node) => node.learned)
+    .map((value) => value.replace(/^s\d+: /, ""))
+    .filter((value) => value !== "no-op");
   const isLost = !hasVote && !view.messages.some(({ text }) => text.startsWith("Accept") && text.includes("blue"));
-  if (learned.length === 0) return isLost ? "No other node can vote for blue any more. Go back and let one vote before n1 crashes." : "No other node has learned a value.";
-  if (!learned.includes("blue")) return `${learned[0]} is chosen. Go back and let another node vote for blue before n1 crashes.`;
+  if (learned.length === 0)
+    return isLost
+      ? "No other node can vote for blue any more. Go back and let one vote before n1 crashes."
+      : "No other node has learned a value.";
+  if (!learned.includes("blue"))
+    return `${learned[0]} is chosen. Go back and let another node vote for blue before n1 crashes.`;
   const isAgain = view.chosen?.some(({ value, ballot }) => value === "blue" && !ballot.endsWith(".1"));
   return isAgain ? null : "blue was chosen in n1's ballot, but no other node has proposed it again.";
 }
 
 /** n5 gets its last promise, and a majority votes for its proposal. @param {string} value */
-const proposing = (value) => `deliver n1 n5 Promise\ndeliver n5 n1 Accept b1.5 ${value}\ndeliver n5 n3 Accept b1.5 ${value}`;
+const proposing = (value) =>
+  `deliver n1 n5 Promise\ndeliver n5 n1 Accept b1.5 ${value}\ndeliver n5 n3 Accept b1.5 ${value}`;
 
 /** The book names the lessons by their places in this list. @type {Lesson[]} */
 export const LESSONS = [
@@ -136,14 +147,32 @@ deliver n3 n5 Promise
 deliver n5 n1 Prepare
 `,
     unseen: ["n2", "n4"],
-    questions: [{
-      text: "Which value must n5 propose?",
-      picks: [
-        ["blue", { mutant: "M3d", steps: proposing("blue"), outcome: twoChosen, why: "blue was reported more often and had the most recent vote, but its ballot was lower." }],
-        ["red", null],
-        ["green", { mutant: "M3b", steps: proposing("green"), outcome: twoChosen, why: "A proposer may use its own value only if no promise reports a vote." }],
-      ],
-    }],
+    questions: [
+      {
+        text: "Which value must n5 propose?",
+        picks: [
+          [
+            "blue",
+            {
+              mutant: "M3d",
+              steps: proposing("blue"),
+              outcome: twoChosen,
+              why: "blue was reported more often and had the most recent vote, but its ballot was lower.",
+            },
+          ],
+          ["red", null],
+          [
+            "green",
+            {
+              mutant: "M3b",
+              steps: proposing("green"),
+              outcome: twoChosen,
+              why: "A proposer may use its own value only if no promise reports a vote.",
+            },
+          ],
+        ],
+      },
+    ],
     right: { steps: proposing("red") },
     rule: "n5 proposed red, because ballot b1.2 is higher than b1.1. The proposer of b1.2 followed the same rule, so no value other than red can be chosen in a lower ballot.",
   },
@@ -173,7 +202,8 @@ deliver n2 n3 Prepare b2.2
 deliver n1 n3 Accept b2.1`,
     missing: (answer) => {
       const { refused } = answer.view;
-      if (chosen(answer).length > 0) return "A value has been chosen. Go back and let a node promise a higher ballot before it votes.";
+      if (chosen(answer).length > 0)
+        return "A value has been chosen. Go back and let a node promise a higher ballot before it votes.";
       const proposers = new Set(refused.map((ballot) => ballot.split(".")[1]));
       if (refused.length < 3) return `Votes were refused in ${refused.length} of 3 ballots.`;
       return proposers.size > 1 ? null : "Only one proposer was refused. The other one must be refused too.";
@@ -193,10 +223,17 @@ sync n1
 deliver n1 n2 Prepare
 # n2 has written its promise but hasn't synced or sent it yet.
 crash n2`,
-    missing: ({ view: { effects, nodes: [, n2] } }) => {
+    missing: ({
+      view: {
+        effects,
+        nodes: [, n2],
+      },
+    }) => {
       if (effects.some((effect) => /n2 forgets [1-9]/.test(effect))) return null;
       if (!n2.up) return "n2 is down. Go back and let it write a promise before it crashes.";
-      return n2.disk.some(({ synced }) => !synced) ? "n2 has written a record, but its disk has not synced. Now crash n2." : "n2 has no unsynced record to lose in a crash.";
+      return n2.disk.some(({ synced }) => !synced)
+        ? "n2 has written a record, but its disk has not synced. Now crash n2."
+        : "n2 has no unsynced record to lose in a crash.";
     },
     rule: "n2 lost a record, but no other node relies on it. A node sends a promise or a vote only after syncing it to disk, so after a restart it remembers every one that it has sent.",
   },
@@ -270,8 +307,13 @@ deliver n1 n3 Accept b0.1
 deliver n2 n1 Accepted b0.1
 deliver n3 n1 Accepted b0.1`,
     missing: ({ view }) => {
-      const fast = new Set(view.nodes.flatMap(({ disk }) => disk.map(({ text }) => text).filter((text) => text.startsWith("Accepted b0.0 "))));
-      if (view.chosen?.some(({ ballot }) => ballot === "b0.0")) return "A value was chosen in the fast ballot b0.0. Go back and let each value get two votes.";
+      const fast = new Set(
+        view.nodes.flatMap(({ disk }) =>
+          disk.map(({ text }) => text).filter((text) => text.startsWith("Accepted b0.0 ")),
+        ),
+      );
+      if (view.chosen?.some(({ ballot }) => ballot === "b0.0"))
+        return "A value was chosen in the fast ballot b0.0. Go back and let each value get two votes.";
       if (fast.size === 0) return "No node has voted in the fast ballot b0.0.";
       if (fast.size < 2) return "All votes in the fast ballot b0.0 are for the same value.";
       return view.nodes.some(({ learned }) => learned.length > 0) ? null : "No node has learned a value.";
@@ -287,16 +329,19 @@ deliver n3 n1 Accepted b0.1`,
 export const linked = (hash) => LESSONS.find((_, index) => hash === `#lesson-${index + 1}`);
 
 /** The commands of a lesson's script. They follow the empty line after its head. @param {string} script */
-export const commandsOf = (script) => (script.split("\n\n")[1] ?? "").split("\n").filter((line) => line !== "" && !line.startsWith("#"));
+export const commandsOf = (script) =>
+  (script.split("\n\n")[1] ?? "").split("\n").filter((line) => line !== "" && !line.startsWith("#"));
 
 /** The whole script of a pick. @param {Quiz} quiz @param {Way} way */
-export const scriptOf = (quiz, { mutant, script = quiz.script, steps }) => `${mutant ? `mutant ${mutant}\n` : ""}${script}${steps}\n`;
+export const scriptOf = (quiz, { mutant, script = quiz.script, steps }) =>
+  `${mutant ? `mutant ${mutant}\n` : ""}${script}${steps}\n`;
 
 /** The browser remembers the titles of the finished lessons under this key. */
 const FINISHED = "paxos-lessons";
 
 /** Remembers a finished lesson. @param {Lesson} lesson */
-export const finish = ({ title, storedAs = title }) => remember(FINISHED, [...new Set([...recall(FINISHED), storedAs])]);
+export const finish = ({ title, storedAs = title }) =>
+  remember(FINISHED, [...new Set([...recall(FINISHED), storedAs])]);
 
 /** Opens the dialog with the lessons. @param {HTMLDialogElement} dialog @param {(lesson: Lesson) => void} choose */
 export function lessons(dialog, choose) {
@@ -307,16 +352,31 @@ export function lessons(dialog, choose) {
       dialog.close();
       choose(lesson);
     };
-    return el("li", { value: String(LESSONS.indexOf(lesson) + 1) }, el("button", { type: "button", click: open, "aria-label": `${lesson.title}${isDone ? ", done" : ""}` }, lesson.title, isDone && " ✓"),
-      el("p", { class: "note" }, lesson.goal));
+    return el(
+      "li",
+      { value: String(LESSONS.indexOf(lesson) + 1) },
+      el(
+        "button",
+        { type: "button", click: open, "aria-label": `${lesson.title}${isDone ? ", done" : ""}` },
+        lesson.title,
+        isDone && " ✓",
+      ),
+      el("p", { class: "note" }, lesson.goal),
+    );
   };
   const topic = (/** @type {Lesson} */ lesson) => {
     if (lesson.topic) return lesson.topic;
     return /^protocol (basic|fast)/.test(lesson.script) ? "Single-decree Paxos" : "Replicated logs";
   };
-  const group = (/** @type {string} */ name) => [el("h3", {}, name), el("ol", { class: "lessons" }, LESSONS.filter((lesson) => topic(lesson) === name).map(item))];
-  fill(dialog, el("h2", { id: "dialog-title" }, `Lessons: ${done.length} of ${LESSONS.length} done`),
+  const group = (/** @type {string} */ name) => [
+    el("h3", {}, name),
+    el("ol", { class: "lessons" }, LESSONS.filter((lesson) => topic(lesson) === name).map(item)),
+  ];
+  fill(
+    dialog,
+    el("h2", { id: "dialog-title" }, `Lessons: ${done.length} of ${LESSONS.length} done`),
     [...new Set(LESSONS.map(topic))].flatMap(group),
-    el("button", { type: "button", click: () => dialog.close() }, "Close"));
+    el("button", { type: "button", click: () => dialog.close() }, "Close"),
+  );
   dialog.showModal();
 }

@@ -7,14 +7,19 @@ export const LIVING = "A running cluster";
 const head = (protocol, nodes) => `protocol ${protocol}\nnodes ${nodes}\ndisk at-once\nloopback at-once\n`;
 
 /** A log whose leader n1 is elected. The last command only starts the clock. @param {string} protocol @param {number} nodes */
-export const withLeader = (protocol, nodes) => `${head(protocol, nodes)}\nrequest n1 campaign\nstabilize\nsync  # at 0 ms\n`;
+export const withLeader = (protocol, nodes) =>
+  `${head(protocol, nodes)}\nrequest n1 campaign\nstabilize\nsync  # at 0 ms\n`;
 
 const CRASH = "Crash the leader or partition the network.";
 
 /** @type {{ name: string, script: string, says: string }[]} */
 export const CLUSTERS = [
-  ...[["Multi-Paxos", "multi"], ["Raft", "raft"]].flatMap(([name, protocol]) =>
-    [3, 5].map((nodes) => ({ name: `${name}, ${nodes} nodes`, script: withLeader(protocol, nodes), says: CRASH }))),
+  ...[
+    ["Multi-Paxos", "multi"],
+    ["Raft", "raft"],
+  ].flatMap(([name, protocol]) =>
+    [3, 5].map((nodes) => ({ name: `${name}, ${nodes} nodes`, script: withLeader(protocol, nodes), says: CRASH })),
+  ),
   {
     name: "Basic Paxos, 3 nodes",
     // Both proposals fail, and no node has a vote that the other proposer could find.

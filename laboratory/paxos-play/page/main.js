@@ -27,16 +27,25 @@ const quiet = /** @type {HTMLInputElement} */ (get("quiet"));
 const clusters = /** @type {HTMLSelectElement} */ (get("clusters"));
 /** @type {Clock} */
 const clock = new Clock(run, {
-  isBusy: () => cluster.hands.selected !== null || dialog.open, end: () => tutor.end(run.lesson, run.answer), changed: again, go,
+  isBusy: () => cluster.hands.selected !== null || dialog.open,
+  end: () => tutor.end(run.lesson, run.answer),
+  changed: again,
+  go,
 });
 /** @type {Tutor} */
 const tutor = new Tutor({ open, play, tell, clock });
 /** @type {Cluster} */
-const cluster = new Cluster({
-  act, held: run.held, hold: (/** @type {string} */ message) => void run.hold(message),
-  explain: (/** @type {string} */ why) => tell(`Not possible now: ${why}.`),
-  needs: (/** @type {string} */ command) => tutor.needs === null || command.split(" ").some((word) => tutor.needs?.includes(word)),
-}, () => clock.paint());
+const cluster = new Cluster(
+  {
+    act,
+    held: run.held,
+    hold: (/** @type {string} */ message) => void run.hold(message),
+    explain: (/** @type {string} */ why) => tell(`Not possible now: ${why}.`),
+    needs: (/** @type {string} */ command) =>
+      tutor.needs === null || command.split(" ").some((word) => tutor.needs?.includes(word)),
+  },
+  () => clock.paint(),
+);
 const splitter = new Splitter(fault);
 /** Whether the student's last answer to "Is a value chosen now?" was right, and what the page showed at this moment.
  * @type {{ about: Answer | null, isRight: boolean }} */
@@ -116,8 +125,12 @@ function show(answer) {
   document.body.toggleAttribute("data-timed", isTimed);
   // A tick that was under way at a pause has no more than a glance.
   document.body.toggleAttribute("data-running", clock.isRunning || answer.isGlance === true);
-  document.body.toggleAttribute("data-calm", isTimed && !("running" in document.body.dataset) && (run.lesson === null || run.lesson === LIVING));
-  const living = run.lesson === LIVING ? CLUSTERS.find(({ script }) => script.startsWith(`${answer.head}\n`)) : undefined;
+  document.body.toggleAttribute(
+    "data-calm",
+    isTimed && !("running" in document.body.dataset) && (run.lesson === null || run.lesson === LIVING),
+  );
+  const living =
+    run.lesson === LIVING ? CLUSTERS.find(({ script }) => script.startsWith(`${answer.head}\n`)) : undefined;
   get("intro").hidden = !living;
   if (living && clusters.value !== living.script) clusters.value = living.script;
   label("invite", living?.says ?? "");
@@ -144,24 +157,42 @@ function show(answer) {
 
 /** Draws all that a student needs to act by hand. @param {Answer} answer */
 function showAll(answer) {
-  const { view, at, commands, is_pending, guide: { next, hint } } = answer;
-  get("about").textContent = view.broken_rule === null ? `${view.about}.` : `${view.about}. These nodes have a bug: ${view.broken_rule}.`;
+  const {
+    view,
+    at,
+    commands,
+    is_pending,
+    guide: { next, hint },
+  } = answer;
+  get("about").textContent =
+    view.broken_rule === null ? `${view.about}.` : `${view.about}. These nodes have a bug: ${view.broken_rule}.`;
   get("about").classList.toggle("wrong", view.broken_rule !== null);
   label("hint", hint);
   label("move", hint);
   position.max = String(commands.length);
   position.value = String(at);
   get("where").textContent = `${at} of ${commands.length}`;
-  const possible = { back: at > 0, next: next !== null, play: next !== null, finish: is_pending || at < commands.length };
+  const possible = {
+    back: at > 0,
+    next: next !== null,
+    play: next !== null,
+    finish: is_pending || at < commands.length,
+  };
   for (const [id, isPossible] of Object.entries(possible)) get(id).setAttribute("aria-disabled", String(!isPossible));
   label("next", next?.text ?? "Next step");
-  for (const id of ["reasons", "hint", "effects"]) get(id).setAttribute("aria-live", playing === undefined ? "polite" : "off");
+  for (const id of ["reasons", "hint", "effects"])
+    get(id).setAttribute("aria-live", playing === undefined ? "polite" : "off");
   fill(get("comment"), comment(answer));
   fill(get("effects"), effects(answer));
   showReasons(view.reasons);
   get("heartbeats").hidden = view.client === null || run.isTimed;
   judge(answer);
-  cluster.show(answer, (guessed() !== null && view.chosen?.at(-1)?.voters) || [], "unseen" in document.body.dataset, seen(answer) === Infinity);
+  cluster.show(
+    answer,
+    (guessed() !== null && view.chosen?.at(-1)?.voters) || [],
+    "unseen" in document.body.dataset,
+    seen(answer) === Infinity,
+  );
   // The focus must not leave the page's bar before the browser can see the part that the student works on.
   document.documentElement.style.scrollPaddingTop = `${get("now").offsetHeight + 6}px`;
   // The drawing of a long run is slow, so the browser shows the rest first.
@@ -170,16 +201,31 @@ function showAll(answer) {
 
 /** One step can have many reasons. The last ones say how it has ended. @param {string[]} reasons */
 function showReasons(reasons) {
-  const [earlier, last] = [reasons.slice(0, -MOST_REASONS), reasons.slice(-MOST_REASONS)].map((some) => some.map((reason) => el("li", {}, reason)));
+  const [earlier, last] = [reasons.slice(0, -MOST_REASONS), reasons.slice(-MOST_REASONS)].map((some) =>
+    some.map((reason) => el("li", {}, reason)),
+  );
   label("reasons", reasons.slice(-MOST_REASONS).join(""), last);
-  fill(get("earlier"), earlier.length > 0 && el("details", {}, el("summary", {}, `${earlier.length} earlier ${earlier.length === 1 ? "explanation" : "explanations"} for this step`), el("ul", {}, earlier)));
+  fill(
+    get("earlier"),
+    earlier.length > 0 &&
+      el(
+        "details",
+        {},
+        el(
+          "summary",
+          {},
+          `${earlier.length} earlier ${earlier.length === 1 ? "explanation" : "explanations"} for this step`,
+        ),
+        el("ul", {}, earlier),
+      ),
+  );
 }
 
 /** The height of the drawing down to which it can show which values are chosen. In a lesson, this is a part of the task.
  * @param {Answer} answer */
 function seen({ view }) {
   if (guessed() !== null || run.isTimed || tutor.picked !== null || !view.question?.is_open) return Infinity;
-  return run.lesson === null ? view.ends[(view.question.since ?? view.ends.length) - 2] ?? 0 : 0;
+  return run.lesson === null ? (view.ends[(view.question.since ?? view.ends.length) - 2] ?? 0) : 0;
 }
 
 /** Shows what the student still has to do, and the facts about the whole cluster. @param {Answer} answer */
@@ -199,7 +245,10 @@ function judge(answer) {
   };
   // The searches for the log of the labs are in their judge, which the page does not contain.
   const canSearch = !isOwn && view.protocol !== "lab";
-  fill(get("truth"), truth(view, guessed() !== null || run.isTimed || !view.question?.is_open, go, canSearch ? search : null));
+  fill(
+    get("truth"),
+    truth(view, guessed() !== null || run.isTimed || !view.question?.is_open, go, canSearch ? search : null),
+  );
 }
 
 /** What the last step did, in a few lines. The drawing shows the rest. @param {Answer} answer */
@@ -207,19 +256,31 @@ function effects({ view, at, commands }) {
   const most = 4;
   const isBroken = (/** @type {string} */ effect) => Number(effect.startsWith("violates"));
   const all = view.summary.length > 0 ? view.summary : view.effects;
-  const lines = [...all].sort((one, other) => isBroken(other) - isBroken(one)).slice(0, most).map((effect) => {
-    const [kind, text] = effect.split(/\s+(.*)/s);
-    return el("li", { class: kind }, isBroken(effect) ? `✗ ${text} is violated` : text);
-  });
-  return [at > 0 && el("li", {}, el("code", {}, commands[at - 1])), ...lines,
-    all.length > most && el("li", {}, `and ${all.length - most} more`)];
+  const lines = [...all]
+    .sort((one, other) => isBroken(other) - isBroken(one))
+    .slice(0, most)
+    .map((effect) => {
+      const [kind, text] = effect.split(/\s+(.*)/s);
+      return el("li", { class: kind }, isBroken(effect) ? `✗ ${text} is violated` : text);
+    });
+  return [
+    at > 0 && el("li", {}, el("code", {}, commands[at - 1])),
+    ...lines,
+    all.length > most && el("li", {}, `and ${all.length - most} more`),
+  ];
 }
 
 function nextStep() {
   if (run.waiting > 0 || !run.answer) return;
-  const { at, commands, guide: { next } } = run.answer;
+  const {
+    at,
+    commands,
+    guide: { next },
+  } = run.answer;
   if (!next) return stop();
-  void (at < commands.length ? run.go(at + 1) : run.act(clock.stamped(next.command, next.at), quiet.checked && !run.isTimed));
+  void (at < commands.length
+    ? run.go(at + 1)
+    : run.act(clock.stamped(next.command, next.at), quiet.checked && !run.isTimed));
 }
 
 /** The caller shows another answer afterwards. */
@@ -258,9 +319,16 @@ async function copy(text, what, note = "") {
     await navigator.clipboard.writeText(text);
     tell(`${what} has been copied to the clipboard. ${note}`);
   } catch {
-    const field = /** @type {HTMLTextAreaElement} */ (el("textarea", { readonly: true, rows: "12", "aria-labelledby": "dialog-title" }, text));
-    fill(dialog, el("h2", { id: "dialog-title" }, what), el("p", {}, `This browser doesn't let the page use the clipboard, so copy the text below by hand. ${note}`),
-      field, el("button", { type: "button", click: () => dialog.close() }, "Close"));
+    const field = /** @type {HTMLTextAreaElement} */ (
+      el("textarea", { readonly: true, rows: "12", "aria-labelledby": "dialog-title" }, text)
+    );
+    fill(
+      dialog,
+      el("h2", { id: "dialog-title" }, what),
+      el("p", {}, `This browser doesn't let the page use the clipboard, so copy the text below by hand. ${note}`),
+      field,
+      el("button", { type: "button", click: () => dialog.close() }, "Close"),
+    );
     dialog.showModal();
     field.select();
   }
@@ -304,21 +372,40 @@ const buttons = {
   open: () => file.click(),
   new: () => choose(dialog, start, (script) => void open(script)),
   copy: () => void copy(run.text, "The script"),
-  test: () => void run.program.ask({ test: { script: run.text } }).then((text) => copy(text, "The script with the effects of each step"), (error) => tell(error.message)),
-  link: () => void copy(new URL(run.hash, location.href).href, "The link",
-    isOnlyHere ? "It opens only on this machine. To share the run, use “Copy script” and send the script instead." : ""),
+  test: () =>
+    void run.program.ask({ test: { script: run.text } }).then(
+      (text) => copy(text, "The script with the effects of each step"),
+      (error) => tell(error.message),
+    ),
+  link: () =>
+    void copy(
+      new URL(run.hash, location.href).href,
+      "The link",
+      isOnlyHere
+        ? "It opens only on this machine. To share the run, use “Copy script” and send the script instead."
+        : "",
+    ),
 };
 for (const [id, click] of Object.entries(buttons)) {
   get(id).addEventListener("click", () => get(id).getAttribute("aria-disabled") !== "true" && click());
 }
 // The browser does not scroll to a control that is only partly behind the bar.
-document.addEventListener("keyup", ({ key }) => key === "Tab" && document.querySelector("main :focus")?.scrollIntoView({ block: "nearest" }));
+document.addEventListener(
+  "keyup",
+  ({ key }) => key === "Tab" && document.querySelector("main :focus")?.scrollIntoView({ block: "nearest" }),
+);
 get("all").addEventListener("change", again);
 offerPanels(again);
-fill(clusters, CLUSTERS.map(({ name, script }) => el("option", { value: script }, name)));
+fill(
+  clusters,
+  CLUSTERS.map(({ name, script }) => el("option", { value: script }, name)),
+);
 clusters.addEventListener("change", () => void live(clusters.value));
 // The menu closes after each click, also after one on its buttons.
-document.addEventListener("click", ({ target }) => target !== get("share").firstElementChild && get("share").removeAttribute("open"));
+document.addEventListener(
+  "click",
+  ({ target }) => target !== get("share").firstElementChild && get("share").removeAttribute("open"),
+);
 position.addEventListener("input", () => go(Number(position.value)));
 window.addEventListener("hashchange", () => {
   const [lesson, wanted] = [!isOwn && linked(location.hash), inAddress(location.hash)];
@@ -330,9 +417,15 @@ window.addEventListener("hashchange", () => {
 });
 
 // No key is a letter: a student who controls the browser by voice could press letters by mistake.
-const keys = new Map([["ArrowLeft", "back"], ["ArrowRight", "next"], ["Shift+ArrowRight", "play"], ["Shift+ArrowDown", "finish"]]);
+const keys = new Map([
+  ["ArrowLeft", "back"],
+  ["ArrowRight", "next"],
+  ["Shift+ArrowRight", "play"],
+  ["Shift+ArrowDown", "finish"],
+]);
 document.addEventListener("keydown", (event) => {
-  const isOther = event.target instanceof HTMLElement && event.target.closest("input, select, textarea, #paper, #slots");
+  const isOther =
+    event.target instanceof HTMLElement && event.target.closest("input, select, textarea, #paper, #slots");
   const pressed = keys.get(`${event.shiftKey ? "Shift+" : ""}${event.key}`);
   if (!pressed || isOther || dialog.open || event.ctrlKey || event.metaKey || event.altKey) return;
   event.preventDefault();

@@ -22,8 +22,12 @@ function flying({ text, phase, is_routine: isRoutine }) {
 function clear(way, nodes, badges, { width, height }) {
   const isClear = (/** @type {number} */ part) => {
     const { x, y } = way(part);
-    const gaps = (/** @type {Box} */ box) => [Math.max(Math.abs(x - box.x) - width / 2, 0), Math.max(Math.abs(y - box.y) - height / 2, 0)];
-    const isBeside = (/** @type {Box} */ badge) => badge.width / 2 <= gaps(badge)[0] || badge.height / 2 <= gaps(badge)[1];
+    const gaps = (/** @type {Box} */ box) => [
+      Math.max(Math.abs(x - box.x) - width / 2, 0),
+      Math.max(Math.abs(y - box.y) - height / 2, 0),
+    ];
+    const isBeside = (/** @type {Box} */ badge) =>
+      badge.width / 2 <= gaps(badge)[0] || badge.height / 2 <= gaps(badge)[1];
     return nodes.every((node) => node.width / 2 <= Math.hypot(...gaps(node))) && badges.every(isBeside);
   };
   const parts = Array.from({ length: 41 }, (_, step) => step / 40).filter(isClear);

@@ -5,8 +5,12 @@ import { el, fill, get, recall, remember } from "./dom.js";
 
 /** The elements that a pause folds, and their names. */
 const PANELS = new Map([
-  ["guide", "Reasons for each step"], ["network", "Messages and links"], ["client", "Commands and reads"],
-  ["settings", "Timeout and delay"], ["truth", "Invariants and cost"], ["drawing", "Diagram of the run"],
+  ["guide", "Reasons for each step"],
+  ["network", "Messages and links"],
+  ["client", "Commands and reads"],
+  ["settings", "Timeout and delay"],
+  ["truth", "Invariants and cost"],
+  ["drawing", "Diagram of the run"],
 ]);
 const KEY = "paxos-panels";
 
@@ -21,5 +25,10 @@ export function offerPanels(changed) {
     changed();
   };
   fold();
-  fill(get("panels"), [...PANELS].map(([id, name]) => el("label", {}, el("input", { type: "checkbox", checked: open.has(id), change: () => toggle(id) }), name)));
+  fill(
+    get("panels"),
+    [...PANELS].map(([id, name]) =>
+      el("label", {}, el("input", { type: "checkbox", checked: open.has(id), change: () => toggle(id) }), name),
+    ),
+  );
 }

@@ -15,7 +15,8 @@ import { get } from "./dom.js";
 export const letterSize = () => parseFloat(getComputedStyle(get("picture")).fontSize);
 
 /** The clients in the picture. A run without a clock or a split has only the client's panel. @param {View} view */
-export const callers = ({ client, sides }) => (client && (sides.length > 0 || "timed" in document.body.dataset) ? client.callers : []);
+export const callers = ({ client, sides }) =>
+  client && (sides.length > 0 || "timed" in document.body.dataset) ? client.callers : [];
 
 /** The places of the nodes, and the way of each link. Each side of a split has a column, with its caption above its nodes, and its
  * client below them. `picture` is the room between these two. @param {View} view */
@@ -30,7 +31,11 @@ export function layout(view) {
   const least = Math.min(8 * letterSize(), width / (sides.length + 1));
   const share = (width - least * sides.length) / names.length;
   const edges = sides.reduce((all, nodes) => [...all, all[all.length - 1] + least + share * nodes.length], [0]);
-  const columns = sides.map((_, index) => ({ ...picture, x: (edges[index] + edges[index + 1]) / 2, width: edges[index + 1] - edges[index] }));
+  const columns = sides.map((_, index) => ({
+    ...picture,
+    x: (edges[index] + edges[index + 1]) / 2,
+    width: edges[index + 1] - edges[index],
+  }));
   const size = Math.min(Math.max(picture.height / (names.length < 6 ? 5 : 6), 44), 72);
   const rings = sides.map((nodes, index) => onRing(nodes.length, columns[index], size, isSplit));
   const boxOf = (/** @type {string} */ name) => {
@@ -48,7 +53,10 @@ export function layout(view) {
 /** Nodes of this size, clockwise from the top, on a ring that fills the room. In the narrow column of a side, the ring is turned, so
  * that no link is short. @param {number} count @param {Box} room @param {number} size @param {boolean} isTurned @returns {Box[]} */
 function onRing(count, room, size, isTurned) {
-  const angles = Array.from({ length: count }, (_, index) => 2 * Math.PI * index / count - (isTurned ? Math.PI / 6 : 0));
+  const angles = Array.from(
+    { length: count },
+    (_, index) => (2 * Math.PI * index) / count - (isTurned ? Math.PI / 6 : 0),
+  );
   /** Stretches the numbers, so that they reach from -1 to 1. */
   const stretched = (/** @type {number[]} */ all) => {
     const [least, most] = [Math.min(...all), Math.max(...all)];
@@ -57,8 +65,16 @@ function onRing(count, room, size, isTurned) {
   const [across, down] = [stretched(angles.map(Math.sin)), stretched(angles.map((angle) => -Math.cos(angle)))];
   const margin = size / 2 + 15;
   // The longest badge of a node is about seven letters wide.
-  const reach = Math.max(Math.min(room.width / 2 - Math.max(margin + (isTurned ? 8 : 4), 3.6 * letterSize()), 0.7 * room.height), 0);
-  return angles.map((_, index) => ({ x: room.x + across[index] * reach, y: room.y + down[index] * (room.height / 2 - margin), width: size, height: size }));
+  const reach = Math.max(
+    Math.min(room.width / 2 - Math.max(margin + (isTurned ? 8 : 4), 3.6 * letterSize()), 0.7 * room.height),
+    0,
+  );
+  return angles.map((_, index) => ({
+    x: room.x + across[index] * reach,
+    y: room.y + down[index] * (room.height / 2 - margin),
+    width: size,
+    height: size,
+  }));
 }
 
 /** A bow from the edge of one node to the edge of another, so that the two directions of a link are apart. A message of a
@@ -81,15 +97,17 @@ export function envelopes(ways, nodes, picture, [width, height]) {
   // A node has labels above and below it.
   const taken = nodes.map((node) => ({ ...node, height: node.height + 14 }));
   const isFree = (/** @type {Point} */ { x, y }) =>
-    2 * Math.abs(x - picture.x) + width <= picture.width && 2 * Math.abs(y - picture.y) + height <= picture.height
-    && taken.every((box) => box.width + width < 2 * Math.abs(x - box.x) || box.height + height < 2 * Math.abs(y - box.y));
+    2 * Math.abs(x - picture.x) + width <= picture.width &&
+    2 * Math.abs(y - picture.y) + height <= picture.height &&
+    taken.every((box) => box.width + width < 2 * Math.abs(x - box.x) || box.height + height < 2 * Math.abs(y - box.y));
   let moved = 0;
   const places = ways.map((way) => {
     const points = [0.45, 0.35, 0.55, 0.25, 0.65, 0.15, 0.75].map(way);
     /** @type {Point | undefined} */
     let place;
     for (let distance = 0; !place && distance < picture.width; distance += 6) {
-      const around = (/** @type {Point} */ { x, y }) => DIRECTIONS.map((angle) => ({ x: x + distance * Math.cos(angle), y: y + distance * Math.sin(angle) }));
+      const around = (/** @type {Point} */ { x, y }) =>
+        DIRECTIONS.map((angle) => ({ x: x + distance * Math.cos(angle), y: y + distance * Math.sin(angle) }));
       place = points.flatMap(around).find(isFree);
       moved = Math.max(moved, distance);
     }
@@ -100,4 +118,4 @@ export function envelopes(ways, nodes, picture, [width, height]) {
   return { places, moved };
 }
 
-const DIRECTIONS = Array.from({ length: 12 }, (_, index) => index * Math.PI / 6);
+const DIRECTIONS = Array.from({ length: 12 }, (_, index) => (index * Math.PI) / 6);

@@ -1,21 +1,27 @@
 // The lessons about the log. Each asks for a prediction, and nodes of `paxos-lab-log` play what the student has picked.
 
-import { cost, executedTwice, oldValue, readRefused, sameText, stuck, textsDiffer, twoChosen, twoQuorums, windowFull } from "./outcomes.js";
+import { cost, executedTwice, oldValue, readRefused, sameText, stuck } from "./outcomes.js";
+import { textsDiffer, twoChosen, twoQuorums, windowFull } from "./outcomes.js";
 
 /** @import { Quiz, Way } from "./lessons.js" */
 
 /** A cluster with a leader. @param {string} leader */
-export const led = (leader, cluster = "nodes 3") => `protocol lab\n${cluster}\ndisk at-once\nloopback at-once\n\nrequest ${leader} campaign\nstabilize`;
+export const led = (leader, cluster = "nodes 3") =>
+  `protocol lab\n${cluster}\ndisk at-once\nloopback at-once\n\nrequest ${leader} campaign\nstabilize`;
 /** @param {string} leader @param {string} voter */
-const elect = (leader, voter) => `request ${leader} campaign\ndeliver ${leader} ${voter} Prepare\ndeliver ${voter} ${leader} Promise`;
+const elect = (leader, voter) =>
+  `request ${leader} campaign\ndeliver ${leader} ${voter} Prepare\ndeliver ${voter} ${leader} Promise`;
 /** A node votes, and the leader counts the vote. @param {string} leader @param {string} voter @param {string} proposal  Ballot and slot. */
-const vote = (leader, voter, proposal) => `deliver ${leader} ${voter} Accept ${proposal}\ndeliver ${voter} ${leader} Accepted ${proposal}`;
+const vote = (leader, voter, proposal) =>
+  `deliver ${leader} ${voter} Accept ${proposal}\ndeliver ${voter} ${leader} Accepted ${proposal}`;
 /** All messages arrive, and a heartbeat tells the followers what is chosen. @param {string} leader */
 export const settle = (leader) => `stabilize\nfire ${leader} Heartbeat\nstabilize`;
 
 /** @type {Way} */
 const THREE_ELECTIONS = {
-  steps: ["y", "z"].map((letter) => `request n1 campaign\nstabilize\nrequest n1 propose ${letter}\nstabilize`).join("\n"),
+  steps: ["y", "z"]
+    .map((letter) => `request n1 campaign\nstabilize\nrequest n1 propose ${letter}\nstabilize`)
+    .join("\n"),
   outcome: cost,
   isSafe: true,
   why: "Each election cost an extra round trip, and the promises reported nothing new.",
@@ -30,7 +36,15 @@ const ONE_ELECTION = {
   goal: "n1 is the leader, and x is chosen in slot s0. Get y and z chosen with few messages.",
   hint: "Look at what a Prepare contains. Does any part of it depend on the command?",
   script: `${led("n1")}\nrequest n1 propose x\nstabilize\n`,
-  questions: [{ text: "What must n1 send for each of them?", picks: [["Prepare, then Accept", THREE_ELECTIONS], ["only Accept", null]] }],
+  questions: [
+    {
+      text: "What must n1 send for each of them?",
+      picks: [
+        ["Prepare, then Accept", THREE_ELECTIONS],
+        ["only Accept", null],
+      ],
+    },
+  ],
   right: { steps: "request n1 propose y\nstabilize\nrequest n1 propose z\nstabilize", outcome: cost },
   rule: "A Prepare doesn't contain a command, and it covers all later slots. One election is therefore enough, and each command takes one round trip instead of two.",
   others: [["Compare with three elections", THREE_ELECTIONS]],
@@ -59,13 +73,23 @@ drop n2 n1 Prepare
 request n1 propose x
 drop n1 n2 Accept
 `,
-  questions: [{
-    text: "n1 proposes x for s2 in b1.1. What must n3 do?",
-    picks: [
-      ["refuse", null],
-      ["vote for x", { mutant: "slots-used", steps: LATE_ACCEPT, outcome: twoChosen, why: "n2 relied on n3's report that it had not voted in s2." }],
-    ],
-  }],
+  questions: [
+    {
+      text: "n1 proposes x for s2 in b1.1. What must n3 do?",
+      picks: [
+        ["refuse", null],
+        [
+          "vote for x",
+          {
+            mutant: "slots-used",
+            steps: LATE_ACCEPT,
+            outcome: twoChosen,
+            why: "n2 relied on n3's report that it had not voted in s2.",
+          },
+        ],
+      ],
+    },
+  ],
   right: { steps: `${LATE_ACCEPT}\n${settle("n2")}`, outcome: sameText },
   rule: "n3 refused x. A leader may propose any command in a slot where no vote was reported, so the promise must cover unused slots too.",
 };
@@ -113,25 +137,52 @@ deliver n3 n2 Prepare
 `,
   unseen: ["n1"],
   questions: [
-    { text: "What do you propose in s0?", picks: [["u", null], fills("s0", "no-op", twoChosen, HALF_A_QUORUM), fills("s0", "nothing", stuck, IN_ORDER)] },
+    {
+      text: "What do you propose in s0?",
+      picks: [["u", null], fills("s0", "no-op", twoChosen, HALF_A_QUORUM), fills("s0", "nothing", stuck, IN_ORDER)],
+    },
     {
       text: "What do you propose in s1?",
       picks: [
-        fills("s1", "v", twoChosen, "n2 has the longer log, but its vote in s1 has the lower ballot."), ["w", null],
-        fills("s1", "no-op", twoChosen, HALF_A_QUORUM), fills("s1", "nothing", stuck, IN_ORDER),
+        fills("s1", "v", twoChosen, "n2 has the longer log, but its vote in s1 has the lower ballot."),
+        ["w", null],
+        fills("s1", "no-op", twoChosen, HALF_A_QUORUM),
+        fills("s1", "nothing", stuck, IN_ORDER),
       ],
     },
     {
       text: "What do you propose in s2?",
       picks: [
-        ["x, moved from s3", { mutant: "takeover-moves", steps: TAKE_OVER, outcome: twoChosen, why: "A value that may already have been chosen must stay in its slot." }],
-        ["a new command", { mutant: "pick-s2-y", steps: TAKE_OVER, outcome: sameText, isSafe: true, why: "Any value is allowed in s2. But what if no client has a command to send?" }],
-        ["no-op", null], fills("s2", "nothing", stuck, IN_ORDER),
+        [
+          "x, moved from s3",
+          {
+            mutant: "takeover-moves",
+            steps: TAKE_OVER,
+            outcome: twoChosen,
+            why: "A value that may already have been chosen must stay in its slot.",
+          },
+        ],
+        [
+          "a new command",
+          {
+            mutant: "pick-s2-y",
+            steps: TAKE_OVER,
+            outcome: sameText,
+            isSafe: true,
+            why: "Any value is allowed in s2. But what if no client has a command to send?",
+          },
+        ],
+        ["no-op", null],
+        fills("s2", "nothing", stuck, IN_ORDER),
       ],
     },
     {
       text: "What do you propose in s3?",
-      picks: [["x", null], fills("s3", "no-op", twoChosen, HALF_A_QUORUM), fills("s3", "nothing", twoChosen, "n3 treated s3 as a free slot and used it for its next command.")],
+      picks: [
+        ["x", null],
+        fills("s3", "no-op", twoChosen, HALF_A_QUORUM),
+        fills("s3", "nothing", twoChosen, "n3 treated s3 as a free slot and used it for its next command."),
+      ],
     },
   ],
   right: { steps: TAKE_OVER, outcome: sameText },
@@ -167,15 +218,36 @@ deliver n3 n2 Alive
 `,
   unseen: ["n2", "n3"],
   isAboutHeartbeats: true,
-  questions: [{
-    text: "What may you execute when it arrives?",
-    picks: [
-      ["x and z", { mutant: "deliver-old-vote", steps: MARK, outcome: textsDiffer, why: "The vote for x is from an earlier ballot, and x was never chosen." }],
-      ["only z", { mutant: "deliver-hole", steps: MARK, outcome: textsDiffer, why: "z is chosen, but the command in s0 must be executed first." }],
-      ["nothing", null],
-    ],
-  }],
-  right: { steps: `${MARK}\n# n1 has learned z and asks for the value of s0.\ndeliver n1 n2 Alive\ndeliver n2 n1 Learn\nstabilize`, outcome: sameText },
+  questions: [
+    {
+      text: "What may you execute when it arrives?",
+      picks: [
+        [
+          "x and z",
+          {
+            mutant: "deliver-old-vote",
+            steps: MARK,
+            outcome: textsDiffer,
+            why: "The vote for x is from an earlier ballot, and x was never chosen.",
+          },
+        ],
+        [
+          "only z",
+          {
+            mutant: "deliver-hole",
+            steps: MARK,
+            outcome: textsDiffer,
+            why: "z is chosen, but the command in s0 must be executed first.",
+          },
+        ],
+        ["nothing", null],
+      ],
+    },
+  ],
+  right: {
+    steps: `${MARK}\n# n1 has learned z and asks for the value of s0.\ndeliver n1 n2 Alive\ndeliver n2 n1 Learn\nstabilize`,
+    outcome: sameText,
+  },
   rule: "Below s2, a vote cast in the leader's ballot is for the chosen value, but an older vote may be for a value that lost. n1 therefore fetched the value of s0 before executing z.",
 };
 
@@ -201,13 +273,39 @@ crash n1
   questions: [
     {
       text: "What do you send to the next leader?",
-      picks: [["A1:x", null], ["A2:x", { steps: sendAgain("A2:x"), outcome: executedTwice, why: "A1:x was already chosen, and a new sequence number makes it a new command." }]],
+      picks: [
+        ["A1:x", null],
+        [
+          "A2:x",
+          {
+            steps: sendAgain("A2:x"),
+            outcome: executedTwice,
+            why: "A1:x was already chosen, and a new sequence number makes it a new command.",
+          },
+        ],
+      ],
     },
     {
       text: "A1:x may then be chosen in two slots. Which nodes must track the sequence numbers they execute?",
       picks: [
-        ["none", { mutant: "once-no-table", steps: sendAgain("A1:x"), outcome: executedTwice, why: "Paxos chooses one value for each slot. It doesn't detect duplicates across slots." }],
-        ["the leader", { mutant: "once-leader", steps: sendAgain("A1:x"), outcome: textsDiffer, why: "The follower didn't recognise the duplicate." }],
+        [
+          "none",
+          {
+            mutant: "once-no-table",
+            steps: sendAgain("A1:x"),
+            outcome: executedTwice,
+            why: "Paxos chooses one value for each slot. It doesn't detect duplicates across slots.",
+          },
+        ],
+        [
+          "the leader",
+          {
+            mutant: "once-leader",
+            steps: sendAgain("A1:x"),
+            outcome: textsDiffer,
+            why: "The follower didn't recognise the duplicate.",
+          },
+        ],
         ["all", null],
       ],
     },
@@ -223,7 +321,12 @@ ${vote("n2", "n3", "b1.2 s1")}
 # The write has completed. Only now does a client ask n1 for the text.`;
 
 /** @type {Way} */
-const AT_ONCE = { mutant: "read-at-once", steps: `${REPLACED}\nrequest n1 read 1`, outcome: oldValue, why: "A leader doesn't notice immediately that it has been replaced." };
+const AT_ONCE = {
+  mutant: "read-at-once",
+  steps: `${REPLACED}\nrequest n1 read 1`,
+  outcome: oldValue,
+  why: "A leader doesn't notice immediately that it has been replaced.",
+};
 
 /** @type {Quiz} */
 const OLD_LEADER = {
@@ -235,21 +338,33 @@ const OLD_LEADER = {
   hint: "What could n2 and n3 do while n1 is cut off from them?",
   script: `${led("n1")}\nrequest n1 propose A1:x\n${settle("n1")}\n`,
   questions: [
-    { text: "When may n1 serve a read?", picks: [["at once", AT_ONCE], ["after it has asked a majority", null]] },
+    {
+      text: "When may n1 serve a read?",
+      picks: [
+        ["at once", AT_ONCE],
+        ["after it has asked a majority", null],
+      ],
+    },
     {
       text: "n3's late reply for an earlier read confirms that n1 leads. Does it count for a new read?",
       picks: [
-        ["it counts", {
-          mutant: "read-earlier",
-          steps: `request n1 read 1\n# n3's reply is delayed.\ndeliver n1 n3 Question\n${REPLACED}\nrequest n1 read 2\ndeliver n3 n1 Confirm`,
-          outcome: oldValue,
-          why: "n3 sent that confirmation before n2 was elected.",
-        }],
+        [
+          "it counts",
+          {
+            mutant: "read-earlier",
+            steps: `request n1 read 1\n# n3's reply is delayed.\ndeliver n1 n3 Question\n${REPLACED}\nrequest n1 read 2\ndeliver n3 n1 Confirm`,
+            outcome: oldValue,
+            why: "n3 sent that confirmation before n2 was elected.",
+          },
+        ],
         ["it does not count", null],
       ],
     },
   ],
-  right: { steps: `${REPLACED}\nrequest n1 read 1\ndeliver n1 n3 Question\ndeliver n3 n1 Refused`, outcome: readRefused },
+  right: {
+    steps: `${REPLACED}\nrequest n1 read 1\ndeliver n1 n3 Question\ndeliver n3 n1 Refused`,
+    outcome: readRefused,
+  },
   rule: "n1 asked for confirmation after the read started. Every majority includes a node that elected n2 and therefore refuses to confirm, so n1 could not return its stale text.",
   others: [["Let n1 respond at once", AT_ONCE]],
 };
@@ -275,7 +390,9 @@ const tooEarly = (slot, mutant) => ({
     ...["n4", "n5"].map((voter) => vote("n1", voter, `b1.1 s${slot}`)),
     "# n2 and n3 have not received the change, so they still count the old voters.",
     elect("n2", "n3"),
-    ...["u", "v", "w"].slice(0, slot + 1).map((letter, index) => `request n2 propose ${letter}\n${vote("n2", "n3", `b1.2 s${index}`)}`),
+    ...["u", "v", "w"]
+      .slice(0, slot + 1)
+      .map((letter, index) => `request n2 propose ${letter}\n${vote("n2", "n3", `b1.2 s${index}`)}`),
     ...(slot === 0 ? [] : [CATCH_UP + "\ndeliver n2 n1 Learn".repeat(slot)]),
   ].join("\n"),
   outcome: oldAgainstNew,
@@ -313,15 +430,36 @@ const WHO_VOTES = {
   hint: "A membership change takes effect α slots after the slot in which it is chosen. Does n1 know yet what is chosen in s0?",
   script: `${withWindow(2)}request n1 propose members 1: n4 n5 n6, window 2\n`,
   questions: [
-    { text: "Who votes in s0?", picks: [[OLD, null], [NEW, tooEarly(0, "pick-s0-new-voters")]] },
+    {
+      text: "Who votes in s0?",
+      picks: [
+        [OLD, null],
+        [NEW, tooEarly(0, "pick-s0-new-voters")],
+      ],
+    },
     {
       text: "Who votes in s1?",
       picks: [
-        [OLD, null], [NEW, tooEarly(1, "pick-s1-new-voters")],
-        [UNKNOWN, { ...WAITING, mutant: "members-waits", why: "But waiting is as slow as using α = 1. With α = 2, the value in s0 can't change who votes in s1." }],
+        [OLD, null],
+        [NEW, tooEarly(1, "pick-s1-new-voters")],
+        [
+          UNKNOWN,
+          {
+            ...WAITING,
+            mutant: "members-waits",
+            why: "But waiting is as slow as using α = 1. With α = 2, the value in s0 can't change who votes in s1.",
+          },
+        ],
       ],
     },
-    { text: "Who votes in s2?", picks: [[OLD, TOO_BOLD], [NEW, tooEarly(2, "members-proposed")], [UNKNOWN, null]] },
+    {
+      text: "Who votes in s2?",
+      picks: [
+        [OLD, TOO_BOLD],
+        [NEW, tooEarly(2, "members-proposed")],
+        [UNKNOWN, null],
+      ],
+    },
   ],
   right: {
     steps: `${TWO_IN_FLIGHT}\n# n1 has rejected y, because it can't know the voters of s2 until it has learned s0.\n${vote("n1", "n2", "b1.1 s0")}\nrequest n1 propose y\n${settle("n1")}`,
@@ -329,12 +467,15 @@ const WHO_VOTES = {
   rule: "The value in s0 determines who votes in s2, so n1 waited until it had learned that value. In the meantime, up to α = 2 slots could be in flight.",
   others: [
     ["What if n1 does not wait?", TOO_BOLD],
-    ["What if α is 1?", {
-      ...WAITING,
-      script: withWindow(1),
-      steps: TWO_IN_FLIGHT,
-      why: "Another leader could get a membership change chosen in any open slot. With α = 1, each slot must therefore wait a round trip for the previous one.",
-    }],
+    [
+      "What if α is 1?",
+      {
+        ...WAITING,
+        script: withWindow(1),
+        steps: TWO_IN_FLIGHT,
+        why: "Another leader could get a membership change chosen in any open slot. With α = 1, each slot must therefore wait a round trip for the previous one.",
+      },
+    ],
   ],
 };
 

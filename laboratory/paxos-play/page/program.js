@@ -86,15 +86,17 @@ export class Program {
   async askServer(question) {
     const control = new AbortController();
     this.stop = () => control.abort();
-    const answer = await fetch("ask", { method: "POST", body: JSON.stringify(question), signal: control.signal }).catch(() => {
-      throw new Error(control.signal.aborted ? "" : ENDED);
-    });
+    const answer = await fetch("ask", { method: "POST", body: JSON.stringify(question), signal: control.signal }).catch(
+      () => {
+        throw new Error(control.signal.aborted ? "" : ENDED);
+      },
+    );
     return { isAnswered: answer.ok, text: answer.status === 500 ? STOPPED : await answer.text() };
   }
 
   /** @param {object | string} question @param {string} wasm @returns {Promise<{ isAnswered: boolean, text: string }>} */
   askWorker(question, wasm) {
-    const worker = this.worker ??= begin(wasm);
+    const worker = (this.worker ??= begin(wasm));
     return new Promise((resolve, reject) => {
       const end = (/** @type {string} */ why) => {
         worker.terminate();

@@ -45,7 +45,7 @@ export class Run {
     this.draw = draw;
     /** What the page has said about the last question. */
     this.problem = "";
-    this.complain = (/** @type {string} */ problem) => complain(this.problem = problem);
+    this.complain = (/** @type {string} */ problem) => complain((this.problem = problem));
     this.program = new Program();
     /** @type {Answer | null} */
     this.answer = null;
@@ -72,7 +72,10 @@ export class Run {
 
   /** Whether the commands of this run have times. */
   get isTimed() {
-    return this.answer !== null && (this.answer.view.time !== null || this.answer.commands.some((command) => timeOf(command) !== null));
+    return (
+      this.answer !== null &&
+      (this.answer.view.time !== null || this.answer.commands.some((command) => timeOf(command) !== null))
+    );
   }
 
   /** The end of the address: the position and the script. */
@@ -88,22 +91,25 @@ export class Run {
   ask(question, { onlyNewest = false, isNew = false, lesson, problem } = {}) {
     const number = onlyNewest ? (this.count += 1) : 0;
     this.waiting += 1;
-    this.last = this.last.then(async () => {
-      const asked = onlyNewest && number !== this.count ? null : question(this.answer);
-      if (asked === null) return;
-      const answer = /** @type {Answer} */ (await this.program.ask(asked));
-      if (isNew && answer.problem !== null) throw new Error(answer.problem);
-      this.answer = answer;
-      if (lesson !== undefined) this.lesson = lesson;
-      this.complain(this.answer.problem ?? problem ?? "");
-      this.draw(this.answer);
-    }).catch((error) => {
-      this.complain(error instanceof Error ? error.message : String(error));
-    }).finally(() => {
-      this.waiting -= 1;
-      // Also after an error: a student can have typed an address that is not valid.
-      if (this.waiting === 0) this.writeAddress();
-    });
+    this.last = this.last
+      .then(async () => {
+        const asked = onlyNewest && number !== this.count ? null : question(this.answer);
+        if (asked === null) return;
+        const answer = /** @type {Answer} */ (await this.program.ask(asked));
+        if (isNew && answer.problem !== null) throw new Error(answer.problem);
+        this.answer = answer;
+        if (lesson !== undefined) this.lesson = lesson;
+        this.complain(this.answer.problem ?? problem ?? "");
+        this.draw(this.answer);
+      })
+      .catch((error) => {
+        this.complain(error instanceof Error ? error.message : String(error));
+      })
+      .finally(() => {
+        this.waiting -= 1;
+        // Also after an error: a student can have typed an address that is not valid.
+        if (this.waiting === 0) this.writeAddress();
+      });
     return this.last;
   }
 
@@ -113,24 +119,39 @@ export class Run {
    * @param {number} until @param {Timing} timing @param {string[] | null} added @returns {Promise<Ticked>} */
   tick(until, timing, added) {
     this.waiting += 1;
-    const ticked = this.last.then(async () => {
-      const old = /** @type {Answer} */ (this.answer);
-      if (added && old.at < old.commands.length) this.keep();
-      const end = added ? old.at : old.commands.length;
-      const further = added ?? old.commands.slice(old.at);
-      const later = further.findIndex((command, index) => index === MOST_RECORDED || until < (timeOf(command) ?? 0));
-      const tick = { at: old.at, recorded: later < 0 ? further : further.slice(0, later), until: later < 0 ? until : null, timing, held: [...this.held] };
-      const ask = () => /** @type {Promise<Ticked | null>} */ (this.program.ask({ tick: { tick, window: this.window } }));
-      const answer = await ask() ?? await this.program.ask(this.question(this.text, old.at)).then(ask);
-      if (answer === null) throw new Error("This page is open in too many windows. Close some of them.");
-      const { at, view } = answer;
-      const appended = [...(added ?? []).slice(0, at - old.at), ...answer.appended];
-      const [commands, comments] = [old.commands.slice(0, end).concat(appended), old.comments.slice(0, end).concat(appended.map(() => ""))];
-      this.answer = { ...old, at, commands, comments, view, isGlance: true };
-      this.draw(this.answer);
-      return answer;
-    }).finally(() => this.waiting -= 1);
-    this.last = ticked.then(() => {}, () => {});
+    const ticked = this.last
+      .then(async () => {
+        const old = /** @type {Answer} */ (this.answer);
+        if (added && old.at < old.commands.length) this.keep();
+        const end = added ? old.at : old.commands.length;
+        const further = added ?? old.commands.slice(old.at);
+        const later = further.findIndex((command, index) => index === MOST_RECORDED || until < (timeOf(command) ?? 0));
+        const tick = {
+          at: old.at,
+          recorded: later < 0 ? further : further.slice(0, later),
+          until: later < 0 ? until : null,
+          timing,
+          held: [...this.held],
+        };
+        const ask = () =>
+          /** @type {Promise<Ticked | null>} */ (this.program.ask({ tick: { tick, window: this.window } }));
+        const answer = (await ask()) ?? (await this.program.ask(this.question(this.text, old.at)).then(ask));
+        if (answer === null) throw new Error("This page is open in too many windows. Close some of them.");
+        const { at, view } = answer;
+        const appended = [...(added ?? []).slice(0, at - old.at), ...answer.appended];
+        const [commands, comments] = [
+          old.commands.slice(0, end).concat(appended),
+          old.comments.slice(0, end).concat(appended.map(() => "")),
+        ];
+        this.answer = { ...old, at, commands, comments, view, isGlance: true };
+        this.draw(this.answer);
+        return answer;
+      })
+      .finally(() => (this.waiting -= 1));
+    this.last = ticked.then(
+      () => {},
+      () => {},
+    );
     return ticked;
   }
 
@@ -169,11 +190,14 @@ export class Run {
   /** Shows another run. After a link, the browser has already kept this one.
    * @param {string} script @param {{ at?: number | null, lesson?: string | null, isLink?: boolean }} [how] */
   open(script, { at = 0, lesson = null, isLink = false } = {}) {
-    return this.ask(() => {
-      if (!isLink) this.keep();
-      this.held.clear();
-      return this.question(script, at);
-    }, { lesson });
+    return this.ask(
+      () => {
+        if (!isLink) this.keep();
+        this.held.clear();
+        return this.question(script, at);
+      },
+      { lesson },
+    );
   }
 
   /** Shows the run of a link, or as much of it as has arrived.
@@ -183,7 +207,8 @@ export class Run {
     await this.open(script, { at, lesson, isLink: true });
     const isOpen = this.answer !== before;
     if (damage === CUT_SHORT && !isOpen) this.complain(`${damage} What is left of the link is too short to open.`);
-    else if (damage !== null || (isOpen && (this.answer?.commands.length ?? at) < at)) this.complain(`${damage ?? MAY_BE_CUT} ${this.problem}`.trim());
+    else if (damage !== null || (isOpen && (this.answer?.commands.length ?? at) < at))
+      this.complain(`${damage ?? MAY_BE_CUT} ${this.problem}`.trim());
   }
 
   /** The script up to the position. What comes after it is no longer part of the run, but stays in the history of the
@@ -196,16 +221,24 @@ export class Run {
   /** Adds a command at the position. With `isQuiet`, heartbeats and their answers then arrive.
    * @param {string} command @param {boolean} isQuiet */
   act(command, isQuiet) {
-    return this.ask((answer) => {
-      const asked = answer && this.question(this.branch(answer, [command]), null);
-      return asked && isQuiet ? { quiet: asked.show } : asked;
-    }, { isNew: true });
+    return this.ask(
+      (answer) => {
+        const asked = answer && this.question(this.branch(answer, [command]), null);
+        return asked && isQuiet ? { quiet: asked.show } : asked;
+      },
+      { isNew: true },
+    );
   }
 
   /** Goes to the end of this run. There, lets everything happen, except that the held messages do not arrive. */
   finish() {
-    return this.ask((answer) => answer && (answer.at < answer.commands.length ? this.question(this.text, null)
-      : { finish: this.question(this.text, null).show }));
+    return this.ask(
+      (answer) =>
+        answer &&
+        (answer.at < answer.commands.length
+          ? this.question(this.text, null)
+          : { finish: this.question(this.text, null).show }),
+    );
   }
 
   /** Holds a message back, or releases it. @param {string} message */
@@ -237,6 +270,8 @@ export function timeOf(command) {
 
 /** The script with its comments, up to a position. @param {Answer} answer */
 function written({ head, commands, comments }, end = commands.length) {
-  const steps = commands.slice(0, end).flatMap((command, index) => (comments[index] ? [`# ${comments[index]}`, command] : [command]));
+  const steps = commands
+    .slice(0, end)
+    .flatMap((command, index) => (comments[index] ? [`# ${comments[index]}`, command] : [command]));
   return [head, "", ...steps, ""].join("\n");
 }

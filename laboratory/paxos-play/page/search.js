@@ -16,11 +16,16 @@ function verdict({ breaks, cluster, states, depth, end, blind }) {
   const what = breaks ?? "an invariant";
   const searched = `${states.toLocaleString("en")} states (${cluster})`;
   switch (end) {
-    case "found": return `Found a counterexample after searching ${searched}. No shorter run violates ${what}.`;
-    case "complete": return `No violation was found after searching all ${searched}. In this search, a node's messages to itself arrive immediately.`;
-    case "limit": return `No run of up to ${depth} steps violates ${what}. The page has reached its limit after searching ${searched}.`;
-    case "written": return `The model checker can't find this bug: ${blind}. You can play a stored run that exposes it.`;
-    default: return `No run of up to ${depth} steps violates ${what}. Searched ${searched} so far…`;
+    case "found":
+      return `Found a counterexample after searching ${searched}. No shorter run violates ${what}.`;
+    case "complete":
+      return `No violation was found after searching all ${searched}. In this search, a node's messages to itself arrive immediately.`;
+    case "limit":
+      return `No run of up to ${depth} steps violates ${what}. The page has reached its limit after searching ${searched}.`;
+    case "written":
+      return `The model checker can't find this bug: ${blind}. You can play a stored run that exposes it.`;
+    default:
+      return `No run of up to ${depth} steps violates ${what}. Searched ${searched} so far…`;
   }
 }
 
@@ -30,8 +35,17 @@ export async function find(dialog, { head, view }, open) {
   const mutant = /^mutant (\S+)/m.exec(head)?.[1] ?? null;
   const status = el("p", { role: "status" }, "Searching…");
   const close = el("button", { type: "button", click: () => dialog.close() }, "Stop");
-  const about = view.broken_rule === null ? "These nodes follow the correct protocol, so the model checker should find nothing. To see a violation, first select a bug in “New run…”." : `The bug: ${view.broken_rule}.`;
-  fill(dialog, el("h2", { id: "dialog-title" }, "Find a run that violates an invariant"), el("p", {}, about), status, close);
+  const about =
+    view.broken_rule === null
+      ? "These nodes follow the correct protocol, so the model checker should find nothing. To see a violation, first select a bug in “New run…”."
+      : `The bug: ${view.broken_rule}.`;
+  fill(
+    dialog,
+    el("h2", { id: "dialog-title" }, "Find a run that violates an invariant"),
+    el("p", {}, about),
+    status,
+    close,
+  );
   dialog.onclose = () => checker.stop();
   dialog.showModal();
   try {
@@ -42,10 +56,18 @@ export async function find(dialog, { head, view }, open) {
       if (end === null) continue;
       close.textContent = "Close";
       if (script === null) return;
-      const play = el("button", { type: "button", class: "primary", click: () => {
-        dialog.close();
-        open(script);
-      } }, "Play this run");
+      const play = el(
+        "button",
+        {
+          type: "button",
+          class: "primary",
+          click: () => {
+            dialog.close();
+            open(script);
+          },
+        },
+        "Play this run",
+      );
       close.before(play, " ");
       play.focus();
       return;

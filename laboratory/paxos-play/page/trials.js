@@ -39,7 +39,8 @@ const OUTAGE = {
         const [least, most] = limits(timing);
         return [`less than ${least} ms`, `${least} to ${most} ms`, `more than ${most} ms`];
       },
-      result: (time) => limits(time.timing).filter((limit, index) => limit + index <= sum(parts(time) ?? [Infinity])).length,
+      result: (time) =>
+        limits(time.timing).filter((limit, index) => limit + index <= sum(parts(time) ?? [Infinity])).length,
     },
     {
       text: "Which part will take longest?",
@@ -53,10 +54,14 @@ const OUTAGE = {
   end: (time) => time.outages[0]?.ended ?? 3000,
   outcome: (time) => {
     const all = parts(time);
-    return all ? `The service was down for ${sum(all)} ms: ${all[0]} ms until a timer expired, ${all[1]} ms for the election, and ${all[2]} ms for the next command.`
+    return all
+      ? `The service was down for ${sum(all)} ms: ${all[0]} ms until a timer expired, ${all[1]} ms for the election, and ${all[2]} ms for the next command.`
       : "The service is still down, because no election had time to complete.";
   },
-  lacks: (time) => (sum(parts(time) ?? [Infinity]) <= limits(time.timing)[1] && time.elections <= 2 ? null : "Some elections failed. Try a timeout that is longer than two round trips."),
+  lacks: (time) =>
+    sum(parts(time) ?? [Infinity]) <= limits(time.timing)[1] && time.elections <= 2
+      ? null
+      : "Some elections failed. Try a timeout that is longer than two round trips.",
   rule: "A crashed node sends nothing, so the others must wait for a timeout to detect the failure. The rest of the failover takes a few round trips.",
 };
 
@@ -73,19 +78,31 @@ const TOO_SHORT = {
   needs: "",
   speed: "300",
   predictions: [
-    { text: "How many elections will start in two seconds?", picks: () => ["none", "one", "several"], result: (time) => Math.min(time.elections, 2) },
-    { text: "Will two values be chosen in one slot?", picks: () => ["yes", "no"], result: (_, view) => Number(isSafe(view)) },
+    {
+      text: "How many elections will start in two seconds?",
+      picks: () => ["none", "one", "several"],
+      result: (time) => Math.min(time.elections, 2),
+    },
+    {
+      text: "Will two values be chosen in one slot?",
+      picks: () => ["yes", "no"],
+      result: (_, view) => Number(isSafe(view)),
+    },
   ],
   end: () => LENGTH,
   outcome: ({ outages, elections, needless }, view) => {
     const down = sum([0, ...outages.map(({ since, ended }) => Math.max(Math.min(ended ?? LENGTH, LENGTH) - since, 0))]);
-    const begun = elections === 0 ? "No election started, because every reply to a probe arrived after the next timeout."
-      : `${counted(elections, "election")} started, ${needless} of them needlessly.`;
+    const begun =
+      elections === 0
+        ? "No election started, because every reply to a probe arrived after the next timeout."
+        : `${counted(elections, "election")} started, ${needless} of them needlessly.`;
     return `${begun} The service was down for ${down.toLocaleString("en")} of 2,000 ms${isSafe(view) ? ", but all invariants held" : ""}.`;
   },
   lacks: ({ timing: { timeout, delay }, needless }) => {
     if (needless > 1) return null;
-    return timeout >= 2 * delay ? `Now make the timeout shorter than the round trip of ${2 * delay} ms.` : "Now find settings that cause needless elections, such as a 100 ms timeout and a 60 ms delay.";
+    return timeout >= 2 * delay
+      ? `Now make the timeout shorter than the round trip of ${2 * delay} ms.`
+      : "Now find settings that cause needless elections, such as a 100 ms timeout and a 60 ms delay.";
   },
   rule: "A node can't tell a slow reply from a failure, so a timeout that is too short hurts availability, but never safety.",
 };

@@ -39,7 +39,13 @@ export class Tutor {
   /** When the clock must stop, because the run of a trial ends. @param {string | null} title @param {Answer | null} answer */
   end(title, answer) {
     const [lesson, time] = [LESSONS.find((it) => it.title === title), answer?.view.time];
-    return lesson && time && !this.verdict && "predictions" in lesson && this.predicted.length === lesson.predictions.length ? lesson.end(time) : Infinity;
+    return lesson &&
+      time &&
+      !this.verdict &&
+      "predictions" in lesson &&
+      this.predicted.length === lesson.predictions.length
+      ? lesson.end(time)
+      : Infinity;
   }
 
   /** Shows the lesson with this title, or none. Returns whether it has questions of its own.
@@ -50,13 +56,23 @@ export class Tutor {
     get("lesson").hidden = !lesson;
     delete document.body.dataset.unseen;
     get("everything").hidden = !lesson;
-    this.needs = lesson && !/** @type {HTMLInputElement} */ (get("all")).checked ? lesson.needs.split(" ") : null;
+    this.needs = lesson && !(/** @type {HTMLInputElement} */ (get("all")).checked) ? lesson.needs.split(" ") : null;
     if (this.needs) document.body.dataset.needs = this.needs.join(" ");
     else delete document.body.dataset.needs;
     /** @type {HTMLFieldSetElement} */ (get("settings")).disabled = this.predicted.length > 0;
-    if (!answer.isGlance) fill(get("help"), lesson && el("details", { "data-key": `hint ${title}` }, el("summary", {}, "Hint for this lesson"), el("p", {}, lesson.hint),
-      el("p", {}, chapter(lesson)),
-      "solution" in lesson && button("Show a solution", () => void this.solve(lesson))));
+    if (!answer.isGlance)
+      fill(
+        get("help"),
+        lesson &&
+          el(
+            "details",
+            { "data-key": `hint ${title}` },
+            el("summary", {}, "Hint for this lesson"),
+            el("p", {}, lesson.hint),
+            el("p", {}, chapter(lesson)),
+            "solution" in lesson && button("Show a solution", () => void this.solve(lesson)),
+          ),
+      );
     if (!lesson) return false;
     if ("predictions" in lesson) {
       this.showTrial(lesson, answer);
@@ -80,7 +96,10 @@ export class Tutor {
   showTrial(trial, answer) {
     const { predictions, script, title, goal } = trial;
     const { clock } = this.page;
-    const { view, view: { time } } = answer;
+    const {
+      view,
+      view: { time },
+    } = answer;
     const again = (/** @type {string} */ text) => button(text, () => this.begin(trial, false, clock.timing));
     const picks = this.predicted.map((pick, index) => predictions[index].picks(clock.timing)[pick]);
     const next = predictions[picks.length];
@@ -90,14 +109,16 @@ export class Tutor {
       const marks = `Your prediction ${picks.map((pick, index) => `“${pick}” was ${isRight[index] ? "right" : "wrong"}`).join(", and ")}.`;
       const [outcome, lacks] = [trial.outcome(time, view), trial.lacks(time)];
       this.verdict = () => {
-        if (isRight.includes(false)) say([`✗ ${marks}`, outcome, lacks ?? trial.rule], [again("Predict again")], "wrong");
+        if (isRight.includes(false))
+          say([`✗ ${marks}`, outcome, lacks ?? trial.rule], [again("Predict again")], "wrong");
         else if (lacks === null) this.showReached(trial, [outcome, trial.rule], [again("Try other settings")]);
         else say([marks, outcome, lacks], [again("Try other settings")], "safe");
       };
     }
     // Buttons that are drawn again while the clock runs would lose clicks.
     if (this.verdict) return answer.isGlance ? undefined : this.verdict();
-    if (!next) return say(`${numbered(trial)}: You predict “${picks.join("” and “")}”. Watch the timers around the nodes.`, []);
+    if (!next)
+      return say(`${numbered(trial)}: You predict “${picks.join("” and “")}”. Watch the timers around the nodes.`, []);
     const isThere = isAtEnd(answer, script);
     if (!answer.isGlance) say(`${numbered(trial)}: ${goal}`, isThere ? [] : [again("Back to the question")]);
     if (!isThere) return;
@@ -127,7 +148,10 @@ export class Tutor {
     const index = (this.answered.get(quiz) ?? 0) % questions.length;
     const picks = new Map(questions[index].picks);
     const before = questions[index - 1]?.picks.find(([, way]) => way === null);
-    if (before) say(`${title}: ${goal}`, [el("small", { id: "progress" }, `✓ “${before[0]}” was right. Question ${index + 1} of ${questions.length}:`)]);
+    if (before)
+      say(`${title}: ${goal}`, [
+        el("small", { id: "progress" }, `✓ “${before[0]}” was right. Question ${index + 1} of ${questions.length}:`),
+      ]);
     ask(questions[index].text, [...picks.keys()], (label) => {
       const way = picks.get(label);
       this.answered.set(quiz, way ? index : index + 1);
@@ -141,10 +165,14 @@ export class Tutor {
   /** @param {Quiz} quiz @param {Answer} answer @param {Picked} picked */
   showPick(quiz, answer, picked) {
     const { label, way } = picked;
-    const after = this.answered.get(quiz) === quiz.questions.length ? this.onward(quiz) : [button("Answer again", () => this.begin(quiz))];
-    if (answer.at < answer.commands.length) return say(`${numbered(quiz)}: You picked “${label}”. Watch what happens.`, []);
+    const after =
+      this.answered.get(quiz) === quiz.questions.length
+        ? this.onward(quiz)
+        : [button("Answer again", () => this.begin(quiz))];
+    if (answer.at < answer.commands.length)
+      return say(`${numbered(quiz)}: You picked “${label}”. Watch what happens.`, []);
     // The outcome is read only once, because the student can take further steps.
-    const outcome = picked.outcome ??= way.outcome?.(answer) ?? "";
+    const outcome = (picked.outcome ??= way.outcome?.(answer) ?? "");
     if (way === quiz.right) this.showReached(quiz, [outcome, quiz.rule]);
     else say([`${way.isSafe ? "This is safe." : "✗"} ${outcome}`, way.why ?? ""], after, way.isSafe ? "safe" : "wrong");
   }
@@ -152,18 +180,37 @@ export class Tutor {
   /** @param {Lesson} lesson @param {string[]} lines @param {Node[]} [more] */
   showReached(lesson, lines, more = []) {
     finish(lesson);
-    say([`✓ Goal reached: ${lesson.title}${lesson.title.endsWith("?") ? "" : "."}`, ...lines], [...more, ...this.onward(lesson)], "right");
+    say(
+      [`✓ Goal reached: ${lesson.title}${lesson.title.endsWith("?") ? "" : "."}`, ...lines],
+      [...more, ...this.onward(lesson)],
+      "right",
+    );
   }
 
   /** Where a student can go after a lesson. @param {Lesson} lesson */
   onward(lesson) {
     const { lab } = lesson;
     const next = LESSONS[LESSONS.indexOf(lesson) + 1];
-    const others = "questions" in lesson ? (lesson.others ?? []).filter(([, way]) => way !== this.picked?.way)
-      .map(([label, way]) => button(label, () => void this.follow(lesson, label, way))) : [];
-    return [...others, ...(next ? [button(`Next lesson: ${next.title}`, () => this.learn(next), "primary")] : []),
+    const others =
+      "questions" in lesson
+        ? (lesson.others ?? [])
+            .filter(([, way]) => way !== this.picked?.way)
+            .map(([label, way]) => button(label, () => void this.follow(lesson, label, way)))
+        : [];
+    return [
+      ...others,
+      ...(next ? [button(`Next lesson: ${next.title}`, () => this.learn(next), "primary")] : []),
       chapter(lesson),
-      ...(lab ? [leads("labs", `Implement it in the labs: “${lab}”`, `To implement it in the labs, run \`cargo paxos lab next ${lab}\`.`)] : [])];
+      ...(lab
+        ? [
+            leads(
+              "labs",
+              `Implement it in the labs: “${lab}”`,
+              `To implement it in the labs, run \`cargo paxos lab next ${lab}\`.`,
+            ),
+          ]
+        : []),
+    ];
   }
 
   /** Begins a lesson with its first question. @param {Lesson} lesson */
@@ -176,7 +223,8 @@ export class Tutor {
 
   /** The script up to the next question. @param {Lesson} lesson */
   sceneOf(lesson) {
-    const scene = "questions" in lesson && lesson.questions[(this.answered.get(lesson) ?? 0) % lesson.questions.length].scene;
+    const scene =
+      "questions" in lesson && lesson.questions[(this.answered.get(lesson) ?? 0) % lesson.questions.length].scene;
     return scene ? `${lesson.script}${scene}\n` : lesson.script;
   }
 
@@ -196,8 +244,11 @@ export class Tutor {
   /** Plays the run in which the nodes do what the student has picked, from the position `at`.
    * @param {Quiz} quiz @param {string} label @param {Way} way */
   async follow(quiz, label, way, at = commandsOf(quiz.script).length) {
-    const opened = this.page.open(scriptOf(quiz, way), { at: way.script ? commandsOf(way.script).length : at, lesson: quiz.title });
-    const picked = this.picked = { label, way };
+    const opened = this.page.open(scriptOf(quiz, way), {
+      at: way.script ? commandsOf(way.script).length : at,
+      lesson: quiz.title,
+    });
+    const picked = (this.picked = { label, way });
     await opened;
     if (this.picked === picked) this.page.play();
   }
@@ -231,7 +282,11 @@ function say(text, after, result = "") {
   const lines = [text].flat().filter((line) => line !== "");
   get("lesson").dataset.result = result;
   // A screen reader announces a change of this element, but not a new element.
-  label("goal", lines.join(" "), lines.flatMap((line, index) => [index > 0 && " ", el("span", {}, line)]));
+  label(
+    "goal",
+    lines.join(" "),
+    lines.flatMap((line, index) => [index > 0 && " ", el("span", {}, line)]),
+  );
   fill(get("after"), after);
 }
 

@@ -11,8 +11,16 @@ import { setTimeout as delay } from "node:timers/promises";
 /** Starts a browser. All pages of the tests share it. */
 export function start() {
   const profile = mkdtempSync(join(tmpdir(), "paxos-page-"));
-  const flags = ["--headless", "--no-sandbox", "--disable-gpu", "--remote-debugging-pipe", `--user-data-dir=${profile}`];
-  const browser = spawn(process.env.CHROMIUM ?? "chromium", flags, { stdio: ["ignore", "ignore", "ignore", "pipe", "pipe"] });
+  const flags = [
+    "--headless",
+    "--no-sandbox",
+    "--disable-gpu",
+    "--remote-debugging-pipe",
+    `--user-data-dir=${profile}`,
+  ];
+  const browser = spawn(process.env.CHROMIUM ?? "chromium", flags, {
+    stdio: ["ignore", "ignore", "ignore", "pipe", "pipe"],
+  });
   const input = /** @type {import("node:stream").Writable} */ (browser.stdio[3]);
   const output = /** @type {import("node:stream").Readable} */ (browser.stdio[4]);
   /** @type {Map<number, { resolve: (result: any) => void, reject: (error: Error) => void }>} */
@@ -22,7 +30,9 @@ export function start() {
   let [last, unread] = [0, ""];
   const fail = (/** @type {Error} */ error) => waiting.forEach(({ reject }) => reject(error));
   browser.on("error", fail);
-  const ended = new Promise((resolve) => browser.on("exit", resolve)).then(() => fail(new Error("the browser has ended")));
+  const ended = new Promise((resolve) => browser.on("exit", resolve)).then(() =>
+    fail(new Error("the browser has ended")),
+  );
   output.on("data", (data) => {
     const messages = (unread + data).split("\0");
     unread = messages.pop() ?? "";
@@ -34,11 +44,12 @@ export function start() {
     }
   });
   /** @param {string} method @param {object} [params] @param {string} [sessionId] @returns {Promise<any>} */
-  const send = (method, params = {}, sessionId) => new Promise((resolve, reject) => {
-    last += 1;
-    waiting.set(last, { resolve, reject });
-    input.write(JSON.stringify({ id: last, method, params, sessionId }) + "\0");
-  });
+  const send = (method, params = {}, sessionId) =>
+    new Promise((resolve, reject) => {
+      last += 1;
+      waiting.set(last, { resolve, reject });
+      input.write(JSON.stringify({ id: last, method, params, sessionId }) + "\0");
+    });
   const stop = async () => {
     await send("Browser.close").catch(() => browser.kill());
     await ended;
@@ -75,7 +86,9 @@ function controlFrames() {
 
 /** Runs in the page. Imitates a private window or an old browser, which refuses or lacks each optional feature. */
 export function withoutFeatures() {
-  const refuse = () => { throw new DOMException("refused", "SecurityError"); };
+  const refuse = () => {
+    throw new DOMException("refused", "SecurityError");
+  };
   for (const name of ["localStorage", "sessionStorage"]) Object.defineProperty(globalThis, name, { get: refuse });
   Object.assign(History.prototype, { pushState: refuse, replaceState: refuse });
   for (const name of ["matchMedia", "ResizeObserver"]) delete globalThis[name];
@@ -95,14 +108,23 @@ export function translator() {
 }
 
 /** A style sheet or page as a browser without recent CSS reads it. @param {string} source */
-export const withoutRecentCss = (source) => source.replace(/\b(light-dark|color-mix|oklch|has)\(/g, "unknown(").replace(/(\d)svh\b/g, "$1unknown");
+export const withoutRecentCss = (source) =>
+  source.replace(/\b(light-dark|color-mix|oklch|has)\(/g, "unknown(").replace(/(\d)svh\b/g, "$1unknown");
 
 /** Opens `url` in a window of its own, which shares no storage with others. It has this width and height in pixels.
  * @param {ReturnType<typeof start>} browser
  * @param {string} url @param {{ width?: number, height?: number, dark?: boolean, still?: boolean, hasFrames?: boolean,
  *   first?: () => void, hasScripts?: boolean }} [screen]  `first` runs before the scripts of each page. */
 export async function open({ send, listeners }, url, screen = {}) {
-  const { width = 1280, height = 1200, dark = false, still = false, hasFrames = false, first, hasScripts = true } = screen;
+  const {
+    width = 1280,
+    height = 1200,
+    dark = false,
+    still = false,
+    hasFrames = false,
+    first,
+    hasScripts = true,
+  } = screen;
   /** Errors in the page. @type {string[]} */
   const errors = [];
   const { browserContextId } = await send("Target.createBrowserContext");
@@ -110,15 +132,19 @@ export async function open({ send, listeners }, url, screen = {}) {
   const { sessionId } = await send("Target.attachToTarget", { targetId, flatten: true });
   const page = (/** @type {string} */ method, /** @type {object} */ params = {}) => send(method, params, sessionId);
   listeners.set(sessionId, (method, params) => {
-    if (method === "Runtime.exceptionThrown") errors.push(params.exceptionDetails.exception?.description ?? "an exception");
+    if (method === "Runtime.exceptionThrown")
+      errors.push(params.exceptionDetails.exception?.description ?? "an exception");
     if (method === "Log.entryAdded") errors.push(params.entry.text);
   });
   await page("Runtime.enable");
   await page("Log.enable");
   await page("Emulation.setDeviceMetricsOverride", { width, height, deviceScaleFactor: 1, mobile: width < 500 });
-  await page("Emulation.setEmulatedMedia", { features: [
-    { name: "prefers-color-scheme", value: dark ? "dark" : "light" }, { name: "prefers-reduced-motion", value: still ? "reduce" : "no-preference" },
-  ] });
+  await page("Emulation.setEmulatedMedia", {
+    features: [
+      { name: "prefers-color-scheme", value: dark ? "dark" : "light" },
+      { name: "prefers-reduced-motion", value: still ? "reduce" : "no-preference" },
+    ],
+  });
   await page("Page.enable");
   for (const script of [hasFrames && controlFrames, first].filter(Boolean)) {
     await page("Page.addScriptToEvaluateOnNewDocument", { source: `(${script})()` });
@@ -128,16 +154,24 @@ export async function open({ send, listeners }, url, screen = {}) {
 
   /** The value of an expression in the page. @param {string} expression */
   const value = async (expression) => {
-    const { result, exceptionDetails } = await page("Runtime.evaluate", { expression, awaitPromise: true, returnByValue: true });
+    const { result, exceptionDetails } = await page("Runtime.evaluate", {
+      expression,
+      awaitPromise: true,
+      returnByValue: true,
+    });
     if (exceptionDetails) throw new Error(exceptionDetails.exception?.description ?? exceptionDetails.text);
     return result.value;
   };
   /** The `{ answer }` to an expression, or an `{ error }`. While the browser changes to another page, it can refuse to
    * answer, or never answer. @param {string} expression */
-  const ask = (expression) => Promise.race([
-    value(expression).then((answer) => ({ answer }), (error) => ({ error })),
-    delay(3_000, { error: "the page gives no answer" }, { ref: false }),
-  ]);
+  const ask = (expression) =>
+    Promise.race([
+      value(expression).then(
+        (answer) => ({ answer }),
+        (error) => ({ error }),
+      ),
+      delay(3_000, { error: "the page gives no answer" }, { ref: false }),
+    ]);
   /** Waits until an expression is true, also across a change of the page. @param {string} expression */
   const until = async (expression) => {
     let last = {};
@@ -145,7 +179,9 @@ export async function open({ send, listeners }, url, screen = {}) {
       last = await ask(expression);
       if (last.answer) return;
     }
-    throw new Error(`this never became true: ${expression}\n${last.error ?? (await ask("document.body.innerText")).answer}`);
+    throw new Error(
+      `this never became true: ${expression}\n${last.error ?? (await ask("document.body.innerText")).answer}`,
+    );
   };
   /** Runs a statement that leaves the page, and waits until the next one is loaded. @param {string} statement */
   const leave = async (statement) => {
@@ -154,9 +190,14 @@ export async function open({ send, listeners }, url, screen = {}) {
     await until(`!globalThis.isOld && document.readyState === "complete"`);
   };
   return {
-    errors, value, until, leave, send: page,
+    errors,
+    value,
+    until,
+    leave,
+    send: page,
     /** Clicks the control with this accessible name. @param {string} name */
-    click: (name) => value(`(() => {
+    click: (name) =>
+      value(`(() => {
       const controls = [...document.querySelectorAll("button")];
       const found = controls.find((it) => (it.getAttribute("aria-label") ?? it.textContent) === ${JSON.stringify(name)});
       if (!found) throw new Error("there is no button " + ${JSON.stringify(name)});

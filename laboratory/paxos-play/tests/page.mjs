@@ -67,10 +67,12 @@ async function inPage(address, steps, screen) {
 }
 
 const isAt = (/** @type {number} */ step) => `document.getElementById("where").textContent.startsWith("${step} of ")`;
-const learned = (/** @type {string} */ value) => `[...document.querySelectorAll("#slots .learned b")].some((it) => it.textContent === "${value}")`;
+const learned = (/** @type {string} */ value) =>
+  `[...document.querySelectorAll("#slots .learned b")].some((it) => it.textContent === "${value}")`;
 const hint = `document.getElementById("hint").textContent`;
 const goal = `document.getElementById("goal").textContent`;
-const isIn = (/** @type {string} */ title) => `${goal}.endsWith(${JSON.stringify(`: ${LESSONS.find((it) => it.title === title).goal}`)})`;
+const isIn = (/** @type {string} */ title) =>
+  `${goal}.endsWith(${JSON.stringify(`: ${LESSONS.find((it) => it.title === title).goal}`)})`;
 const verdict = `document.getElementById("verdict").textContent`;
 const hash = (/** @type {string} */ script, at = 0) => `#${at}:${encodeURIComponent(script)}`;
 const ANIMATION = "../../docs/fail-over.gif";
@@ -78,7 +80,8 @@ const FIRST = "#lesson-1";
 const HEAD = "protocol basic\nnodes 3\nloopback at-once\n";
 
 /** Shows the buttons of a node. @param {Page} page @param {string | undefined} node */
-const selectNode = (page, node) => page.value(`document.querySelector('[aria-label^="Node ${node},"][aria-expanded="false"]')?.click()`);
+const selectNode = (page, node) =>
+  page.value(`document.querySelector('[aria-label^="Node ${node},"][aria-expanded="false"]')?.click()`);
 
 /** Selects the node in the name of a button, and clicks the button. @param {Page} page @param {string} name */
 async function clickAtNode(page, name) {
@@ -99,22 +102,34 @@ testPage("a value is chosen with the mouse", FIRST, async (page) => {
 });
 
 testPage("a value is chosen with the keyboard, also after a step back", FIRST, async (page) => {
-  for (const [key, step] of /** @type {[string, number][]} */ ([["ArrowRight", 1], ["ArrowRight", 2], ["ArrowLeft", 1], ["ArrowRight", 2], ["Shift+ArrowDown", 3]])) {
+  for (const [key, step] of /** @type {[string, number][]} */ ([
+    ["ArrowRight", 1],
+    ["ArrowRight", 2],
+    ["ArrowLeft", 1],
+    ["ArrowRight", 2],
+    ["Shift+ArrowDown", 3],
+  ])) {
     await page.press(key);
     await page.until(isAt(step));
   }
   assert.ok(await page.value(learned("blue")));
 });
 
-testPage("a link opens the same run, and another step begins a branch", hash(`${HEAD}request n1 propose blue\nsync n1\nstabilize\n`, 1), async (page) => {
-  await page.until(isAt(1));
-  await clickAtNode(page, "Crash: n1");
-  await page.until(`document.getElementById("where").textContent === "2 of 2"`);
-  assert.match(decodeURIComponent(await page.value("location.hash")), /request n1 propose blue\ncrash n1\n$/);
-});
+testPage(
+  "a link opens the same run, and another step begins a branch",
+  hash(`${HEAD}request n1 propose blue\nsync n1\nstabilize\n`, 1),
+  async (page) => {
+    await page.until(isAt(1));
+    await clickAtNode(page, "Crash: n1");
+    await page.until(`document.getElementById("where").textContent === "2 of 2"`);
+    assert.match(decodeURIComponent(await page.value("location.hash")), /request n1 propose blue\ncrash n1\n$/);
+  },
+);
 
-testPage("the next step of a run is its own, the browser returns to a replaced run, and the focus stays near",
-  hash(`${HEAD}request n1 propose blue\nsync n1\ncrash n3\n`, 2), async (page) => {
+testPage(
+  "the next step of a run is its own, the browser returns to a replaced run, and the focus stays near",
+  hash(`${HEAD}request n1 propose blue\nsync n1\ncrash n3\n`, 2),
+  async (page) => {
     await page.value(`document.querySelector('[aria-label="Envelope from n1 to n2: Prepare b1.1"]').focus()`);
     for (const key of ["Enter", "Tab", "Enter"]) await page.press(key);
     await page.until(isAt(3));
@@ -124,27 +139,45 @@ testPage("the next step of a run is its own, the browser returns to a replaced r
     await page.click("Next step");
     await page.until(isAt(3));
     assert.equal(await page.value(`document.querySelectorAll(".node.down").length`), 1);
-  });
+  },
+);
 
-testPage("a broken rule names two facts", hash(`${HEAD}disk at-once\nmutant M7\nrequest n1 propose blue\ndeliver n1 n2 Prepare\ndeliver n2 n1 Promise\n`, 3), async (page) => {
-  await page.until(`document.querySelector(".broken") !== null`);
-  assert.match(await page.value(`document.querySelector(".broken").innerText`), /OnlyChosenIsLearned is violated[^]*has learned blue/);
-});
+testPage(
+  "a broken rule names two facts",
+  hash(`${HEAD}disk at-once\nmutant M7\nrequest n1 propose blue\ndeliver n1 n2 Prepare\ndeliver n2 n1 Promise\n`, 3),
+  async (page) => {
+    await page.until(`document.querySelector(".broken") !== null`);
+    assert.match(
+      await page.value(`document.querySelector(".broken").innerText`),
+      /OnlyChosenIsLearned is violated[^]*has learned blue/,
+    );
+  },
+);
 
 testPage("a rule can be broken by hand", hash(`${HEAD}disk at-once\nmutant M7\n`), async (page) => {
-  for (const [index, name] of ["Ask n1 to propose blue", "Deliver Prepare b1.1 from n1 to n2: n1 asks for a promise to refuse lower ballots",
-    "Deliver Promise b1.1 from n2 to n1: n2 promises to refuse lower ballots"].entries()) {
+  for (const [index, name] of [
+    "Ask n1 to propose blue",
+    "Deliver Prepare b1.1 from n1 to n2: n1 asks for a promise to refuse lower ballots",
+    "Deliver Promise b1.1 from n2 to n1: n2 promises to refuse lower ballots",
+  ].entries()) {
     assert.equal(await page.value(`document.querySelector(".broken")`), null);
     await page.click(name);
     await page.until(isAt(index + 1));
   }
-  assert.match(await page.value(hint), /^OnlyChosenIsLearned is violated. The invariant says: “A node learns a value only if that value is chosen.” But in this run: n1 has learned blue/);
+  assert.match(
+    await page.value(hint),
+    /^OnlyChosenIsLearned is violated. The invariant says: “A node learns a value only if that value is chosen.” But in this run: n1 has learned blue/,
+  );
 });
 
-const mutant = (/** @type {string} */ name) => readFileSync(new URL(`../../paxos-mutants/scripts/${name}.script`, import.meta.url), "utf8");
+const mutant = (/** @type {string} */ name) =>
+  readFileSync(new URL(`../../paxos-mutants/scripts/${name}.script`, import.meta.url), "utf8");
 testPage("the drawing marks the two facts, and a click on it goes back", hash(mutant("M6"), 1000), async (page) => {
   await page.until(`document.querySelectorAll("#paper .moment").length === 2`);
-  assert.deepEqual(await page.value(`[...document.querySelectorAll(".accused")].map((it) => it.firstChild.textContent)`), ["n1", "n2"]);
+  assert.deepEqual(
+    await page.value(`[...document.querySelectorAll(".accused")].map((it) => it.firstChild.textContent)`),
+    ["n1", "n2"],
+  );
   await page.value(`(() => {
     const request = [...document.querySelectorAll("#paper text")].findLast((it) => it.textContent.startsWith("client: propose"));
     request.dispatchEvent(new MouseEvent("click", { bubbles: true, clientY: request.getBoundingClientRect().bottom }));
@@ -157,16 +190,26 @@ testPage("the drawing stays whole after a step back from a broken rule", hash(mu
   await page.click("Back");
   await page.until(`document.querySelector(".broken") === null`);
   await page.value(DRAWN);
-  assert.deepEqual(await page.value(`[...document.querySelectorAll("#paper svg text :not(title, tspan), #paper svg > g")].map((it) => it.tagName)`), ["g", "g"]);
+  assert.deepEqual(
+    await page.value(
+      `[...document.querySelectorAll("#paper svg text :not(title, tspan), #paper svg > g")].map((it) => it.tagName)`,
+    ),
+    ["g", "g"],
+  );
 });
 
-for (const [name, rule] of [["D1", "DurableBeforeVote"], ["S1", "Linearizable"]]) {
+for (const [name, rule] of [
+  ["D1", "DurableBeforeVote"],
+  ["S1", "Linearizable"],
+]) {
   testPage(`the counterexample of ${name} opens`, hash(mutant(name), 1000), async (page) => {
     await page.until(`document.querySelector(".broken") !== null`);
     assert.match(await page.value(`document.querySelector(".broken").innerText`), new RegExp(`${rule} is violated`));
     await page.click("Back");
     await page.click("Back");
-    await page.until(`/^(\\d+) of (\\d+)$/.exec(document.getElementById("where").textContent).slice(1).reduce((at, all) => all - at) === 2`);
+    await page.until(
+      `/^(\\d+) of (\\d+)$/.exec(document.getElementById("where").textContent).slice(1).reduce((at, all) => all - at) === 2`,
+    );
   });
 }
 
@@ -182,42 +225,65 @@ testPage("what a student types stays text", FIRST, async (page) => {
   await page.until(`document.getElementById("paper").textContent.includes("<img")`);
 });
 
-testPage("the student answers whether a value is chosen before the page does", hash(`${HEAD}request n1 propose blue\nstabilize\n`, 2), async (page) => {
-  await page.until(isAt(2));
-  const shown = () => page.value(`${hint} + document.querySelector("#truth table").textContent`);
-  assert.match(await shown(), /^n1 has learned blue.*Crash n2.*a value is chosen\?/);
-  await page.click("Yes");
-  assert.match(await shown(), /a value is chosen\d/);
-  await page.click("Back");
-  await page.until(isAt(1));
-  assert.match(await shown(), /a value is chosen\?/);
-});
+testPage(
+  "the student answers whether a value is chosen before the page does",
+  hash(`${HEAD}request n1 propose blue\nstabilize\n`, 2),
+  async (page) => {
+    await page.until(isAt(2));
+    const shown = () => page.value(`${hint} + document.querySelector("#truth table").textContent`);
+    assert.match(await shown(), /^n1 has learned blue.*Crash n2.*a value is chosen\?/);
+    await page.click("Yes");
+    assert.match(await shown(), /a value is chosen\d/);
+    await page.click("Back");
+    await page.until(isAt(1));
+    assert.match(await shown(), /a value is chosen\?/);
+  },
+);
 
-testPage("the suggested experiment shows why a chosen value stays", hash(`${HEAD}request n1 propose blue\nstabilize\nrequest n2 propose red\n`, 3), async (page) => {
-  await page.until(isAt(3));
-  assert.match(await page.value(hint), /^n2 has already learned blue, so it doesn't propose anything. Crash n2/);
-  for (const [button, next] of [["Crash: n2", "Restart n2"], ["Restart: n2", "n2 doesn't know the result"], ["Ask n2 to propose this value", "n2 hasn't synced"]]) {
-    await clickAtNode(page, button);
-    await page.until(`${hint}.includes(${JSON.stringify(next)})`);
-  }
-  await page.click("Finish");
-  await page.until(`/^You asked n2 to propose red, but n[123] and n[123] had already voted for blue.*That value was already chosen/.test(${hint})`);
-});
+testPage(
+  "the suggested experiment shows why a chosen value stays",
+  hash(`${HEAD}request n1 propose blue\nstabilize\nrequest n2 propose red\n`, 3),
+  async (page) => {
+    await page.until(isAt(3));
+    assert.match(await page.value(hint), /^n2 has already learned blue, so it doesn't propose anything. Crash n2/);
+    for (const [button, next] of [
+      ["Crash: n2", "Restart n2"],
+      ["Restart: n2", "n2 doesn't know the result"],
+      ["Ask n2 to propose this value", "n2 hasn't synced"],
+    ]) {
+      await clickAtNode(page, button);
+      await page.until(`${hint}.includes(${JSON.stringify(next)})`);
+    }
+    await page.click("Finish");
+    await page.until(
+      `/^You asked n2 to propose red, but n[123] and n[123] had already voted for blue.*That value was already chosen/.test(${hint})`,
+    );
+  },
+);
 
-const FAST = "protocol fast\nnodes 4\nquorums fast\ndisk at-once\nloopback at-once\nrequest n1 propose blue\nstabilize\ncrash n2\nrestart n2\nrequest n2 propose red\nstabilize\n";
+const FAST =
+  "protocol fast\nnodes 4\nquorums fast\ndisk at-once\nloopback at-once\nrequest n1 propose blue\nstabilize\ncrash n2\nrestart n2\nrequest n2 propose red\nstabilize\n";
 testPage("a proposer without answers needs its timer", hash(FAST, 6), async (page) => {
   await page.until(isAt(6));
   assert.match(await page.value(hint), /^n2 won't get any more replies. Fire its Retry timer/);
 });
 
-const book = (/** @type {string} */ name) => readFileSync(new URL(`../../../docs/scripts/${name}.script`, import.meta.url), "utf8");
-testPage("a script with the beginning of a message highlights and explains it", hash(book("keep-the-value"), 6), async (page) => {
-  await page.until(isAt(6));
-  assert.match(await page.value(`document.querySelector("#ring .next").ariaLabel`), /Promise b1.3 voted blue in b1.1/);
-  await page.click("Next step");
-  await page.until(isAt(7));
-  assert.match(await page.value(hint), /^n2 has already voted for blue in b1.1, so n3 must propose blue/);
-});
+const book = (/** @type {string} */ name) =>
+  readFileSync(new URL(`../../../docs/scripts/${name}.script`, import.meta.url), "utf8");
+testPage(
+  "a script with the beginning of a message highlights and explains it",
+  hash(book("keep-the-value"), 6),
+  async (page) => {
+    await page.until(isAt(6));
+    assert.match(
+      await page.value(`document.querySelector("#ring .next").ariaLabel`),
+      /Promise b1.3 voted blue in b1.1/,
+    );
+    await page.click("Next step");
+    await page.until(isAt(7));
+    assert.match(await page.value(hint), /^n2 has already voted for blue in b1.1, so n3 must propose blue/);
+  },
+);
 
 testPage("a command for all disks is explained", hash(book("promise-after-sync"), 3), async (page) => {
   await page.until(isAt(3));
@@ -225,19 +291,25 @@ testPage("a command for all disks is explained", hash(book("promise-after-sync")
 });
 
 testPage("a student adds a node and removes the leader", FIRST, async (page) => {
-  const select = (/** @type {string} */ name, /** @type {string} */ choice) => page.value(`(() => {
+  const select = (/** @type {string} */ name, /** @type {string} */ choice) =>
+    page.value(`(() => {
     const list = document.querySelector("[name=${name}]");
     list.selectedIndex = [...list.options].findIndex((option) => option.text.startsWith("${choice}"));
     list.dispatchEvent(new Event("change"));
   })()`);
-  const shows = (/** @type {string} */ label) => page.until(`Boolean(document.querySelector('[aria-label^="Node ${label}"]'))`);
+  const shows = (/** @type {string} */ label) =>
+    page.until(`Boolean(document.querySelector('[aria-label^="Node ${label}"]'))`);
   await page.click("New run…");
   await select("protocol", "Multi-Paxos");
   await select("members", "can change");
   await page.click("Start");
   await shows("n4, spare");
-  for (const [button, result] of [["Ask n1 to lead", "n1, voter, leader"], ["Ask the leader to add n4 as a learner", "n4, learner"],
-    ["Ask the leader to remove n1", "n1, old voter"], ["Heartbeat timer fires: n1", "n1, removed"]]) {
+  for (const [button, result] of [
+    ["Ask n1 to lead", "n1, voter, leader"],
+    ["Ask the leader to add n4 as a learner", "n4, learner"],
+    ["Ask the leader to remove n1", "n1, old voter"],
+    ["Heartbeat timer fires: n1", "n1, removed"],
+  ]) {
     const before = await page.value("location.hash");
     await clickAtNode(page, button);
     await page.until(`location.hash !== ${JSON.stringify(before)}`);
@@ -247,7 +319,8 @@ testPage("a student adds a node and removes the leader", FIRST, async (page) => 
 });
 
 testPage("a stored run can be chosen as a broken rule, and a rule brings its cluster", FIRST, async (page) => {
-  const choose = (/** @type {string} */ rule) => page.value(`(() => {
+  const choose = (/** @type {string} */ rule) =>
+    page.value(`(() => {
     const rules = document.querySelector("[name=mutant]");
     rules.value = "${rule}";
     rules.dispatchEvent(new Event("change"));
@@ -278,45 +351,65 @@ testPage("a damaged link shows its problem and an empty board", hash("protocol p
   page.errors.length = 0; // the browser reports the refused request
 });
 
-testPage("a link that was cut short says so, wherever it was cut", hash(`${HEAD}request n1 propose “a”\ncut n1 n2\nsync\n`, 1), async (page) => {
-  await page.until(isAt(1));
-  const [whole, problem] = [await page.value("location.hash"), `document.getElementById("problem").textContent`];
-  assert.equal(await page.value(problem), "", "a link without the count of its lines still opens");
-  const script = inAddress(whole).script;
-  for (let end = 1; end < whole.length; end += 1) {
-    const { script: rest, damage } = inAddress(whole.slice(0, end));
-    assert.ok(damage !== null && (script.startsWith(rest) || !rest.includes("\n")), whole.slice(0, end));
-  }
-  // An older link names a position that its script lacks.
-  for (const [link, says, where] of [[whole.slice(0, whole.indexOf("%20n2")), "was cut short", "1 of 1"], [hash(HEAD, 2), "seems to be cut short", "0 of 0"]]) {
-    await page.value(`location.hash = ${JSON.stringify(link)}`);
-    await page.until(`${problem}.includes("${says}") && ${problem}.includes("mail program")`);
-    assert.equal(await page.value(`document.getElementById("where").textContent`), where);
-  }
-});
+testPage(
+  "a link that was cut short says so, wherever it was cut",
+  hash(`${HEAD}request n1 propose “a”\ncut n1 n2\nsync\n`, 1),
+  async (page) => {
+    await page.until(isAt(1));
+    const [whole, problem] = [await page.value("location.hash"), `document.getElementById("problem").textContent`];
+    assert.equal(await page.value(problem), "", "a link without the count of its lines still opens");
+    const script = inAddress(whole).script;
+    for (let end = 1; end < whole.length; end += 1) {
+      const { script: rest, damage } = inAddress(whole.slice(0, end));
+      assert.ok(damage !== null && (script.startsWith(rest) || !rest.includes("\n")), whole.slice(0, end));
+    }
+    // An older link names a position that its script lacks.
+    for (const [link, says, where] of [
+      [whole.slice(0, whole.indexOf("%20n2")), "was cut short", "1 of 1"],
+      [hash(HEAD, 2), "seems to be cut short", "0 of 0"],
+    ]) {
+      await page.value(`location.hash = ${JSON.stringify(link)}`);
+      await page.until(`${problem}.includes("${says}") && ${problem}.includes("mail program")`);
+      assert.equal(await page.value(`document.getElementById("where").textContent`), where);
+    }
+  },
+);
 
-testPage("a command that is not possible does not become a part of the run", hash("protocol cas\nnodes 3\n"), async (page) => {
-  await selectNode(page, "n1");
-  await page.value(`document.querySelector('[aria-label="Value for n1"]').value = "light blue"`);
-  await page.click("Ask n1 to set x to this value");
-  await page.until(`document.getElementById("problem").textContent !== ""`);
-  assert.equal(await page.value(`document.getElementById("where").textContent`), "0 of 0");
-});
+testPage(
+  "a command that is not possible does not become a part of the run",
+  hash("protocol cas\nnodes 3\n"),
+  async (page) => {
+    await selectNode(page, "n1");
+    await page.value(`document.querySelector('[aria-label="Value for n1"]').value = "light blue"`);
+    await page.click("Ask n1 to set x to this value");
+    await page.until(`document.getElementById("problem").textContent !== ""`);
+    assert.equal(await page.value(`document.getElementById("where").textContent`), "0 of 0");
+  },
+);
 
 const LONG = `protocol basic\nnodes 5\nloopback at-once\n${"request n1 propose a\nrequest n2 propose b\nsync\ndeliver\n".repeat(50)}`;
-testPage("the page fits on a phone, and no control is behind the bar", hash(LONG, 200), async (page) => {
-  await page.until(`document.querySelectorAll("#paper > svg *").length > 100`);
-  assert.ok(await page.value("document.documentElement.scrollWidth <= 360"), "nothing is wider than the screen");
-  await selectNode(page, "n1");
-  await page.value(`document.querySelector('[data-key="links"]').open = true; document.getElementById("position").focus()`);
-  let count = 0;
-  for (; await page.value(`document.querySelector("main").contains(document.activeElement)`); count += 1) {
-    const [top, bar] = await page.value(`[document.activeElement.getBoundingClientRect().top, document.getElementById("now").getBoundingClientRect().bottom]`);
-    assert.ok(bar <= top, await page.value("document.activeElement.outerHTML"));
-    await page.press("Shift+Tab");
-  }
-  assert.ok(20 < count, `${count} controls were tested`);
-}, { width: 360, height: 740, dark: true });
+testPage(
+  "the page fits on a phone, and no control is behind the bar",
+  hash(LONG, 200),
+  async (page) => {
+    await page.until(`document.querySelectorAll("#paper > svg *").length > 100`);
+    assert.ok(await page.value("document.documentElement.scrollWidth <= 360"), "nothing is wider than the screen");
+    await selectNode(page, "n1");
+    await page.value(
+      `document.querySelector('[data-key="links"]').open = true; document.getElementById("position").focus()`,
+    );
+    let count = 0;
+    for (; await page.value(`document.querySelector("main").contains(document.activeElement)`); count += 1) {
+      const [top, bar] = await page.value(
+        `[document.activeElement.getBoundingClientRect().top, document.getElementById("now").getBoundingClientRect().bottom]`,
+      );
+      assert.ok(bar <= top, await page.value("document.activeElement.outerHTML"));
+      await page.press("Shift+Tab");
+    }
+    assert.ok(20 < count, `${count} controls were tested`);
+  },
+  { width: 360, height: 740, dark: true },
+);
 
 testPage("a step in a long run changes only a part of the drawing", hash(LONG, 196), async (page) => {
   await page.until(`document.querySelectorAll("#paper > svg *").length > 100`);
@@ -342,13 +435,17 @@ testPage("a message that is held back does not arrive", hash(HEAD), async (page)
   assert.equal(await page.value(learned("blue")), false);
 });
 
-testPage("Play stops at a command that is not possible", hash(`${HEAD}request n1 propose a\ndeliver n2 n3 Foo\nsync\n`), async (page) => {
-  await page.value(`document.getElementById("speed").value = "300"`);
-  await page.click("Play");
-  await page.until(`document.getElementById("problem").textContent.includes("Foo")`);
-  await page.until(`document.getElementById("play").getAttribute("aria-pressed") === "false"`);
-  assert.equal(await page.value(`document.getElementById("where").textContent`), "1 of 3");
-});
+testPage(
+  "Play stops at a command that is not possible",
+  hash(`${HEAD}request n1 propose a\ndeliver n2 n3 Foo\nsync\n`),
+  async (page) => {
+    await page.value(`document.getElementById("speed").value = "300"`);
+    await page.click("Play");
+    await page.until(`document.getElementById("problem").textContent.includes("Foo")`);
+    await page.until(`document.getElementById("play").getAttribute("aria-pressed") === "false"`);
+    assert.equal(await page.value(`document.getElementById("where").textContent`), "1 of 3");
+  },
+);
 
 testPage("the page works while the browser refuses a new address", FIRST, async (page) => {
   await page.value(`history.replaceState = history.pushState = () => { throw new Error("too often"); }`);
@@ -362,7 +459,9 @@ testPage("the page works while the browser refuses a new address", FIRST, async 
 });
 
 testPage("keys do nothing behind an open dialog", FIRST, async (page) => {
-  await page.value(`globalThis.clicks = 0; document.getElementById("next").addEventListener("click", () => clicks += 1)`);
+  await page.value(
+    `globalThis.clicks = 0; document.getElementById("next").addEventListener("click", () => clicks += 1)`,
+  );
   await page.click("New run…");
   await page.value("document.activeElement.blur()");
   await page.press("ArrowRight");
@@ -383,7 +482,9 @@ testPage("the checker finds a run that breaks a wrong rule", hash(`${HEAD}mutant
 
 test("each pick of each lesson is played to its outcome", async () => {
   const show = async (/** @type {string} */ script) => {
-    const answer = await (await fetch(`${url}ask`, { method: "POST", body: JSON.stringify({ show: { script, at: null, held: [] } }) })).json();
+    const answer = await (
+      await fetch(`${url}ask`, { method: "POST", body: JSON.stringify({ show: { script, at: null, held: [] } }) })
+    ).json();
     assert.equal(answer.problem, null, script);
     return answer;
   };
@@ -393,11 +494,14 @@ test("each pick of each lesson is played to its outcome", async () => {
     assert.deepEqual(start.commands, commandsOf(quiz.script));
     assert.ok(isWhole(right) && quiz.right.outcome?.(right) !== null, quiz.title);
     for (const { text, picks } of quiz.questions) assert.equal(picks.filter(([, way]) => way === null).length, 1, text);
-    for (const [label, way] of [...quiz.questions.flatMap(({ picks }) => picks), ...quiz.others ?? []].filter(([, way]) => way)) {
+    for (const [label, way] of [...quiz.questions.flatMap(({ picks }) => picks), ...(quiz.others ?? [])].filter(
+      ([, way]) => way,
+    )) {
       const [name, end] = [`${quiz.title}: ${label}`, await show(scriptOf(quiz, way))];
       assert.ok(way.outcome(end) && way.why, name);
       assert.ok(way.isSafe ? isWhole(end) : way.outcome(right) === null, `${name}: only an unsafe pick does harm`);
-      if (label === "n4 n5 n6") assert.match(way.outcome(end), /^In s\d, n4 and n5 chose/, "the vote of n1 does not count");
+      if (label === "n4 n5 n6")
+        assert.match(way.outcome(end), /^In s\d, n4 and n5 chose/, "the vote of n1 does not count");
       const before = await show(scriptOf(quiz, { mutant: way.mutant, steps: "" }));
       assert.deepEqual(before.view.table, start.view.table, `${name}: the pick does not change the past`);
     }
@@ -406,21 +510,34 @@ test("each pick of each lesson is played to its outcome", async () => {
 
 /** What the page marks after the first wrong answer to the last question of a lesson. */
 const HARM = new Map([
-  ["The highest ballot", /^✗ the decision\s+(red ≠ blue|blue ≠ red)$/], ["A promise covers unused slots", /^✗ s2\s+x ≠ y/], ["Fill the log", /^✗ s3\s+x ≠ no-op/],
-  ["My vote is not the result", /^✗ s0\s+y ≠ x,✗ “xz”$/], ["Sent twice", /✗ “xx”.*is wrong: executing the log gives “x”$/s],
-  ["Two sides, two leaders", /^✗ s1\s+B1:g ≠ A2:y,✗ “xy”,✗ “xy”$/], ["The leader that does not know", /^✗ read 2 to n1: response “x” is stale: “y” is missing$/], ["Who votes in this slot?", /^✗ s2\s+z ≠ y/],
+  ["The highest ballot", /^✗ the decision\s+(red ≠ blue|blue ≠ red)$/],
+  ["A promise covers unused slots", /^✗ s2\s+x ≠ y/],
+  ["Fill the log", /^✗ s3\s+x ≠ no-op/],
+  ["My vote is not the result", /^✗ s0\s+y ≠ x,✗ “xz”$/],
+  ["Sent twice", /✗ “xx”.*is wrong: executing the log gives “x”$/s],
+  ["Two sides, two leaders", /^✗ s1\s+B1:g ≠ A2:y,✗ “xy”,✗ “xy”$/],
+  ["The leader that does not know", /^✗ read 2 to n1: response “x” is stale: “y” is missing$/],
+  ["Who votes in this slot?", /^✗ s2\s+z ≠ y/],
 ]);
 
 /** Answers the last question wrongly, and then correctly. @param {Page} page @param {import("../page/lessons.js").Quiz} quiz */
 async function predict(page, { title, questions, unseen: rows = [] }) {
-  const shown = (/** @type {string} */ parts) => page.value(`[...document.querySelectorAll("${parts}")].some((it) => it.checkVisibility({ visibilityProperty: true }))`);
+  const shown = (/** @type {string} */ parts) =>
+    page.value(
+      `[...document.querySelectorAll("${parts}")].some((it) => it.checkVisibility({ visibilityProperty: true }))`,
+    );
   const watch = async (/** @type {string} */ label, /** @type {string} */ end) => {
     await page.click(label);
     await page.until(`!("unseen" in document.body.dataset)`);
-    await page.value(`{ const it = document.getElementById("position"); it.value = it.max; it.dispatchEvent(new Event("input")); }`);
+    await page.value(
+      `{ const it = document.getElementById("position"); it.value = it.max; it.dispatchEvent(new Event("input")); }`,
+    );
     await page.until(`${goal}.includes(${JSON.stringify(end)})`);
   };
-  const secrets = ["#reasons, #hint, #voters, #drawing", ...rows.map((node) => `#slots tbody > :nth-child(${node[1]}) .cell`)];
+  const secrets = [
+    "#reasons, #hint, #voters, #drawing",
+    ...rows.map((node) => `#slots tbody > :nth-child(${node[1]}) .cell`),
+  ];
   assert.equal(await shown(secrets.join()), false, title);
   assert.ok(!(await page.value(goal)).includes(title));
   assert.equal(await page.value(`document.getElementById("next").ariaDisabled`), "true");
@@ -434,10 +551,20 @@ async function predict(page, { title, questions, unseen: rows = [] }) {
   assert.match(await page.value(goal), isSafe ? /^This is safe/ : /^✗/);
   const banner = `getComputedStyle(document.getElementById("lesson")).backgroundColor`;
   const wrong = await page.value(banner);
-  const beginnings = await page.value(`[...document.querySelectorAll("#reasons li")].map((it) => it.textContent.split(" in s")[0])`);
+  const beginnings = await page.value(
+    `[...document.querySelectorAll("#reasons li")].map((it) => it.textContent.split(" in s")[0])`,
+  );
   assert.deepEqual([...new Set(beginnings)], beginnings, `${title}: nearly equal sentences would hide the mistake`);
-  assert.match(await page.value(`[...document.querySelectorAll("#slots th.clash, .harm")].map((it) => it.innerText).join()`), HARM.get(title) ?? /^$/, title);
-  if (title === "The highest ballot") assert.match(await page.value(`document.querySelector(".broken").innerText`), /Agreement is violated[^]*blue is chosen/);
+  assert.match(
+    await page.value(`[...document.querySelectorAll("#slots th.clash, .harm")].map((it) => it.innerText).join()`),
+    HARM.get(title) ?? /^$/,
+    title,
+  );
+  if (title === "The highest ballot")
+    assert.match(
+      await page.value(`document.querySelector(".broken").innerText`),
+      /Agreement is violated[^]*blue is chosen/,
+    );
   for (const secret of secrets) assert.ok(await shown(secret), title);
   await page.click("Answer again");
   await page.until(`"unseen" in document.body.dataset`);
@@ -446,17 +573,21 @@ async function predict(page, { title, questions, unseen: rows = [] }) {
   assert.equal(await shown(".clash, .harm"), false, title);
 }
 
-testPage("a link opens a lesson at its question, and no node or suggestion gives the answer", "#lesson-12", async (page) => {
-  await page.until(isIn("My vote is not the result"));
-  assert.equal(await page.value("document.activeElement.role"), "group", "the focus is on no answer");
-  await selectNode(page, "n2");
-  assert.doesNotMatch(await page.value(`document.getElementById("selected").innerText`), /yz|On disk/);
-  assert.equal(await page.value(`document.querySelectorAll("main .next").length`), 0);
-  await page.value(`location.hash = "#lesson-5"`);
-  await page.until(isIn("A crash before the sync"));
-  await page.value("history.back()");
-  await page.until(isIn("My vote is not the result"));
-});
+testPage(
+  "a link opens a lesson at its question, and no node or suggestion gives the answer",
+  "#lesson-12",
+  async (page) => {
+    await page.until(isIn("My vote is not the result"));
+    assert.equal(await page.value("document.activeElement.role"), "group", "the focus is on no answer");
+    await selectNode(page, "n2");
+    assert.doesNotMatch(await page.value(`document.getElementById("selected").innerText`), /yz|On disk/);
+    assert.equal(await page.value(`document.querySelectorAll("main .next").length`), 0);
+    await page.value(`location.hash = "#lesson-5"`);
+    await page.until(isIn("A crash before the sync"));
+    await page.value("history.back()");
+    await page.until(isIn("My vote is not the result"));
+  },
+);
 
 testPage("after a lesson, another run plays by itself", FIRST, async (page) => {
   await page.value(`document.getElementById("speed").selectedOptions[0].value = "1"`);
@@ -512,8 +643,16 @@ testPage("the lesson about a split can be solved", "#lesson-18", (page) => solve
 
 test("each lesson shows the buttons that its solution needs", () => {
   for (const { title, needs, solution = "" } of LESSONS) {
-    const isOffered = (/** @type {string} */ command) => command.replace("stabilize", "finish").split(" ").some((word) => needs.split(" ").includes(word));
-    assert.deepEqual(commandsOf(`\n\n${solution}`).filter((command) => !isOffered(command)), [], title);
+    const isOffered = (/** @type {string} */ command) =>
+      command
+        .replace("stabilize", "finish")
+        .split(" ")
+        .some((word) => needs.split(" ").includes(word));
+    assert.deepEqual(
+      commandsOf(`\n\n${solution}`).filter((command) => !isOffered(command)),
+      [],
+      title,
+    );
   }
 });
 
@@ -524,13 +663,19 @@ testPage("only a right answer about this moment reaches a goal", hash(HEAD), asy
   await page.click("Ask n1 to propose blue");
   await page.until(isAt(1));
   await page.click("Finish");
-  for (const [answer, expected] of [["No", /^Not quite: yes/], ["Yes", /^Right: yes/]]) {
+  for (const [answer, expected] of [
+    ["No", /^Not quite: yes/],
+    ["Yes", /^Right: yes/],
+  ]) {
     await page.until(`document.querySelector("#question button") !== null && ${isAt(2)}`);
     assert.equal(await page.value(`${goal}.startsWith("✓")`), false);
     await page.click(/** @type {string} */ (answer));
     assert.match(await page.value(verdict), /** @type {RegExp} */ (expected));
     assert.equal(await page.value(`${goal}.startsWith("✓")`), answer === "Yes");
-    for (const [key, step] of /** @type {[string, number][]} */ ([["ArrowLeft", 1], ["ArrowRight", 2]])) {
+    for (const [key, step] of /** @type {[string, number][]} */ ([
+      ["ArrowLeft", 1],
+      ["ArrowRight", 2],
+    ])) {
       await page.press(key);
       await page.until(isAt(step));
     }
@@ -539,10 +684,20 @@ testPage("only a right answer about this moment reaches a goal", hash(HEAD), asy
 });
 
 testPage("a lesson is not solved without its goal, and says what is missing", FIRST, async (page) => {
-  const retries = ["n1", "n2", "n1", "n1", "n2", "n1", "n1", "n2", "n1", "n1", "n2", "n1"].map((node) => `Retry timer fires: ${node}`);
+  const retries = ["n1", "n2", "n1", "n1", "n2", "n1", "n1", "n2", "n1", "n1", "n2", "n1"].map(
+    (node) => `Retry timer fires: ${node}`,
+  );
   for (const [title, buttons, lacks] of /** @type {[string, string[], string][]} */ ([
-    ["Two proposers block each other", ["Ask n1 to propose this value", "Ask n2 to propose this value", ...retries], "Votes were refused in 0 of 3 ballots."],
-    ["A collision in Fast Paxos", ["Ask n1 to propose this value", "Retry timer fires: n1", "Finish"], "All votes in the fast ballot b0.0 are for the same value."],
+    [
+      "Two proposers block each other",
+      ["Ask n1 to propose this value", "Ask n2 to propose this value", ...retries],
+      "Votes were refused in 0 of 3 ballots.",
+    ],
+    [
+      "A collision in Fast Paxos",
+      ["Ask n1 to propose this value", "Retry timer fires: n1", "Finish"],
+      "All votes in the fast ballot b0.0 are for the same value.",
+    ],
   ])) {
     await page.click("Lessons");
     await page.click(title);
@@ -555,21 +710,33 @@ testPage("a lesson is not solved without its goal, and says what is missing", FI
   }
 });
 
-testPage("goal, question and next step are in view together on a phone", FIRST, async (page) => {
-  for (const { title } of LESSONS) {
-    await page.click("Lessons");
-    await page.click(title);
-    await page.until(isIn(title));
-    for (const place of ["0", "document.body.scrollHeight"]) {
-      await page.value(`window.scrollTo(0, ${place})`);
-      const edges = await page.value(`["goal", "question", "next"].map((id) => document.getElementById(id).getBoundingClientRect()).flatMap(({ top, bottom }) => [top, bottom])`);
-      assert.ok(edges.every((/** @type {number} */ edge) => 0 <= edge && edge <= 640), `${title}: ${edges}`);
+testPage(
+  "goal, question and next step are in view together on a phone",
+  FIRST,
+  async (page) => {
+    for (const { title } of LESSONS) {
+      await page.click("Lessons");
+      await page.click(title);
+      await page.until(isIn(title));
+      for (const place of ["0", "document.body.scrollHeight"]) {
+        await page.value(`window.scrollTo(0, ${place})`);
+        const edges = await page.value(
+          `["goal", "question", "next"].map((id) => document.getElementById(id).getBoundingClientRect()).flatMap(({ top, bottom }) => [top, bottom])`,
+        );
+        assert.ok(
+          edges.every((/** @type {number} */ edge) => 0 <= edge && edge <= 640),
+          `${title}: ${edges}`,
+        );
+      }
     }
-  }
-}, { width: 360, height: 640 });
+  },
+  { width: 360, height: 640 },
+);
 
-const log = (/** @type {string} */ protocol, nodes = 3) => `protocol ${protocol}\nnodes ${nodes}\ndisk at-once\nloopback at-once\nrequest n1 campaign\nstabilize\n`;
-const names = (/** @type {string} */ parts) => `[...document.querySelectorAll("${parts}")].map((it) => it.ariaLabel ?? it.textContent)`;
+const log = (/** @type {string} */ protocol, nodes = 3) =>
+  `protocol ${protocol}\nnodes ${nodes}\ndisk at-once\nloopback at-once\nrequest n1 campaign\nstabilize\n`;
+const names = (/** @type {string} */ parts) =>
+  `[...document.querySelectorAll("${parts}")].map((it) => it.ariaLabel ?? it.textContent)`;
 /** The parts that are not wholly on the screen, or that something else covers. */
 const unseen = (/** @type {string} */ parts) => `[...document.querySelectorAll("${parts}")].filter((it) => {
   const { left, right, top, bottom } = it.getBoundingClientRect();
@@ -580,71 +747,114 @@ const TOGETHER = "body:not([data-unseen]) #next, [data-unseen] #question button,
 const CUT = `[...document.querySelectorAll("#ring:not(.crowded) .pile :is(b, small), #reasons")].filter((it) => it.clientWidth < it.scrollWidth || it.clientHeight + 3 < it.scrollHeight).map((it) => it.textContent)`;
 const CROWD = `${log("multi", 7)}${[2, 3, 4, 5, 6, 7].map((node) => `request n${node} campaign\n`).join("")}request n1 propose a\n`;
 
-for (const [width, height] of [[390, 844], [1280, 720]]) {
-  testPage(`picture, table and next step are in view together at ${width} × ${height}`, hash(CROWD, 9), async (page) => {
-    assert.equal((await page.value(names(".pile"))).length, 42);
-    await selectNode(page, "n7");
-    assert.deepEqual(await page.value(unseen(`${TOGETHER}, #selected button`)), []);
-    for (const { title } of LESSONS) {
-      await page.click("Lessons");
-      await page.click(title);
-      await page.until(isIn(title));
-      assert.deepEqual(await page.value(unseen(`#goal, ${TOGETHER}, [data-unseen][data-timed] #settings input`)), [], title);
-      assert.deepEqual(await page.value(CUT), [], title);
-      const panels = await page.value(`[...document.querySelectorAll("main .card")].filter((it) => it.checkVisibility()).length`);
-      assert.ok(panels <= 3, `${title} shows ${panels} panels`);
-    }
-  }, { width, height, still: true });
+for (const [width, height] of [
+  [390, 844],
+  [1280, 720],
+]) {
+  testPage(
+    `picture, table and next step are in view together at ${width} × ${height}`,
+    hash(CROWD, 9),
+    async (page) => {
+      assert.equal((await page.value(names(".pile"))).length, 42);
+      await selectNode(page, "n7");
+      assert.deepEqual(await page.value(unseen(`${TOGETHER}, #selected button`)), []);
+      for (const { title } of LESSONS) {
+        await page.click("Lessons");
+        await page.click(title);
+        await page.until(isIn(title));
+        assert.deepEqual(
+          await page.value(unseen(`#goal, ${TOGETHER}, [data-unseen][data-timed] #settings input`)),
+          [],
+          title,
+        );
+        assert.deepEqual(await page.value(CUT), [], title);
+        const panels = await page.value(
+          `[...document.querySelectorAll("main .card")].filter((it) => it.checkVisibility()).length`,
+        );
+        assert.ok(panels <= 3, `${title} shows ${panels} panels`);
+      }
+    },
+    { width, height, still: true },
+  );
 }
 
-testPage("envelopes are lost and delivered in the picture, and the table shows the hole", hash(`${log("small")}request n1 propose a\nrequest n1 propose b\n`, 4), async (page) => {
-  assert.deepEqual(await page.value(names("#selected button")), []);
-  assert.deepEqual(await page.value(names(".leader")), ["Node n1, leader in b1.1"]);
-  await page.click("Envelope from n1 to n2: Accept b1.1 s0 a, and 1 more");
-  await page.click("Drop Accept b1.1 s0 a from n1 to n2");
-  await page.until(isAt(5));
-  await page.click("Envelope from n1 to n2: Accept b1.1 s1 b");
-  await page.until(isAt(6));
-  assert.deepEqual(await page.value(names("#slots tr:nth-child(2) .cell")), ["a hole", "voted for b in b1.1", "empty", "empty"]);
-  await clickAtNode(page, "Crash: n3");
-  await page.until(isAt(7));
-  assert.deepEqual(await page.value(names(".pile")), ["Envelope from n2 to n1: Accepted b1.1 s1"], "no envelopes pile up at n3");
-  await page.press("Escape");
-  assert.deepEqual(await page.value(`[${names("#selected button")}, document.activeElement.ariaLabel]`), [[], "Node n3, down"]);
-  // The value has been chosen for two steps, and the student has not answered.
-  await page.value(DRAWN);
-  assert.doesNotMatch(await page.value(`document.getElementById("paper").textContent`), /b is chosen/);
-  await page.click("Yes");
-  await page.until(`document.getElementById("paper").textContent.includes("b is chosen")`);
-});
+testPage(
+  "envelopes are lost and delivered in the picture, and the table shows the hole",
+  hash(`${log("small")}request n1 propose a\nrequest n1 propose b\n`, 4),
+  async (page) => {
+    assert.deepEqual(await page.value(names("#selected button")), []);
+    assert.deepEqual(await page.value(names(".leader")), ["Node n1, leader in b1.1"]);
+    await page.click("Envelope from n1 to n2: Accept b1.1 s0 a, and 1 more");
+    await page.click("Drop Accept b1.1 s0 a from n1 to n2");
+    await page.until(isAt(5));
+    await page.click("Envelope from n1 to n2: Accept b1.1 s1 b");
+    await page.until(isAt(6));
+    assert.deepEqual(await page.value(names("#slots tr:nth-child(2) .cell")), [
+      "a hole",
+      "voted for b in b1.1",
+      "empty",
+      "empty",
+    ]);
+    await clickAtNode(page, "Crash: n3");
+    await page.until(isAt(7));
+    assert.deepEqual(
+      await page.value(names(".pile")),
+      ["Envelope from n2 to n1: Accepted b1.1 s1"],
+      "no envelopes pile up at n3",
+    );
+    await page.press("Escape");
+    assert.deepEqual(await page.value(`[${names("#selected button")}, document.activeElement.ariaLabel]`), [
+      [],
+      "Node n3, down",
+    ]);
+    // The value has been chosen for two steps, and the student has not answered.
+    await page.value(DRAWN);
+    assert.doesNotMatch(await page.value(`document.getElementById("paper").textContent`), /b is chosen/);
+    await page.click("Yes");
+    await page.until(`document.getElementById("paper").textContent.includes("b is chosen")`);
+  },
+);
 
-testPage("the client sends a command twice, reads, and the table follows a long log", hash(`${log("raft")}${"request n1 propose a\nstabilize\n".repeat(8)}`, 18), async (page) => {
-  for (const [index, button] of ["Send", "Send again", "Finish", "Read", "Finish"].entries()) {
-    await page.click(button);
-    await page.until(isAt(19 + index));
-  }
-  assert.deepEqual(await page.value(names("#calls li")), ["A1:x", "A1:x", "read 1"].map((what) => `${what} to n1: response “aaaaaaaax”`));
-  assert.deepEqual(await page.value(names("#reasons li:last-child")), ["n1 responds to read 1 with “aaaaaaaax”."]);
-  assert.deepEqual(await page.value(unseen("#client button, .cell[title^='learned A1:x']")), []);
-  await page.value(`document.getElementById("quiet").click()`);
-  await clickAtNode(page, "Heartbeat timer fires: n1");
-  await page.until(isAt(28));
-  assert.deepEqual(await page.value(names(".pile")), []);
-}, { width: 390, height: 844 });
+testPage(
+  "the client sends a command twice, reads, and the table follows a long log",
+  hash(`${log("raft")}${"request n1 propose a\nstabilize\n".repeat(8)}`, 18),
+  async (page) => {
+    for (const [index, button] of ["Send", "Send again", "Finish", "Read", "Finish"].entries()) {
+      await page.click(button);
+      await page.until(isAt(19 + index));
+    }
+    assert.deepEqual(
+      await page.value(names("#calls li")),
+      ["A1:x", "A1:x", "read 1"].map((what) => `${what} to n1: response “aaaaaaaax”`),
+    );
+    assert.deepEqual(await page.value(names("#reasons li:last-child")), ["n1 responds to read 1 with “aaaaaaaax”."]);
+    assert.deepEqual(await page.value(unseen("#client button, .cell[title^='learned A1:x']")), []);
+    await page.value(`document.getElementById("quiet").click()`);
+    await clickAtNode(page, "Heartbeat timer fires: n1");
+    await page.until(isAt(28));
+    assert.deepEqual(await page.value(names(".pile")), []);
+  },
+  { width: 390, height: 844 },
+);
 
 /** Records what begins to move, because on a slow machine it can arrive before the test looks. */
 const WATCH_MOTION = `globalThis.moved = [];
   const { animate } = Element.prototype;
   Element.prototype.animate = function (...how) { moved.push(this.ariaLabel ?? this.textContent); return animate.apply(this, how); }`;
 for (const still of [false, true]) {
-  testPage(`a message that arrives ${still ? "does not move if the student wants no motion" : "moves to its receiver"}`, FIRST, async (page) => {
-    await page.click("Ask n1 to propose blue");
-    await page.until(isAt(1));
-    await page.value(WATCH_MOTION);
-    await page.click("Next step");
-    await page.until(isAt(2));
-    assert.deepEqual(await page.value("moved"), still ? [] : ["Prepare", "Envelope from n2 to n1: Promise b1.1"]);
-  }, { still });
+  testPage(
+    `a message that arrives ${still ? "does not move if the student wants no motion" : "moves to its receiver"}`,
+    FIRST,
+    async (page) => {
+      await page.click("Ask n1 to propose blue");
+      await page.until(isAt(1));
+      await page.value(WATCH_MOTION);
+      await page.click("Next step");
+      await page.until(isAt(2));
+      assert.deepEqual(await page.value("moved"), still ? [] : ["Prepare", "Envelope from n2 to n1: Promise b1.1"]);
+    },
+    { still },
+  );
 }
 
 testPage("a script file opens with its comments, and Finish plays it to its end", FIRST, async (page) => {
@@ -655,7 +865,9 @@ testPage("a script file opens with its comments, and Finish plays it to its end"
     input.dispatchEvent(new Event("change"));
   })()`);
   const comment = `document.getElementById("comment").textContent`;
-  await page.until(`${comment}.startsWith("A new proposer keeps a value") && ${comment}.includes("n1 and n2 vote for blue")`);
+  await page.until(
+    `${comment}.startsWith("A new proposer keeps a value") && ${comment}.includes("n1 and n2 vote for blue")`,
+  );
   await page.click("Finish");
   await page.until(`document.getElementById("where").textContent === "9 of 9"`);
   assert.match(await page.value(comment), /^n2 reports its vote/);
@@ -687,8 +899,9 @@ testPage("without a clipboard, a script keeps its lines", hash(`${HEAD}crash n1\
   assert.equal(await page.value(`document.querySelector("dialog textarea").value`), `${HEAD}\ncrash n1\n`);
 });
 
-test("a suggested value that the student has not changed is replaced, and a typed one stays", () => inPage(url + FIRST, async (page) => {
-  const shown = await page.value(`import("./dom.js").then(({ el, fill }) => {
+test("a suggested value that the student has not changed is replaced, and a typed one stays", () =>
+  inPage(url + FIRST, async (page) => {
+    const shown = await page.value(`import("./dom.js").then(({ el, fill }) => {
     const parent = document.createElement("div");
     const field = (value) => el("input", { value, "data-key": "value" });
     fill(parent, field("blue"));
@@ -697,13 +910,16 @@ test("a suggested value that the student has not changed is replaced, and a type
     fill(parent, field("green"));
     return [suggested, parent.firstChild.value];
   })`);
-  assert.deepEqual(shown, ["red", "typed"]);
-}));
+    assert.deepEqual(shown, ["red", "typed"]);
+  }));
 
 test("other sites are refused", async () => {
-  const status = (/** @type {Record<string, string>} */ headers, path = "/") => new Promise((resolve, reject) => {
-    request(url, { headers, path }, (answer) => resolve(answer.resume().statusCode)).on("error", reject).end();
-  });
+  const status = (/** @type {Record<string, string>} */ headers, path = "/") =>
+    new Promise((resolve, reject) => {
+      request(url, { headers, path }, (answer) => resolve(answer.resume().statusCode))
+        .on("error", reject)
+        .end();
+    });
   const { host } = new URL(url);
   assert.equal(await status({ host }), 200);
   assert.equal(await status({ host: "example.com" }), 403);
@@ -715,7 +931,10 @@ test("other sites are refused", async () => {
 });
 
 /** Sets a slider, as a student does by dragging it. @param {Page} page @param {string} id @param {number} value */
-const drag = (page, id, value) => page.value(`{ const it = document.getElementById("${id}"); it.value = ${value}; it.dispatchEvent(new Event("input", { bubbles: true })); }`);
+const drag = (page, id, value) =>
+  page.value(
+    `{ const it = document.getElementById("${id}"); it.value = ${value}; it.dispatchEvent(new Event("input", { bubbles: true })); }`,
+  );
 /** Makes the clock so quick that a test need not wait for it. @param {Page} page */
 const hurry = (page) => page.value(`document.getElementById("speed").selectedOptions[0].value = "20"`);
 const moments = `document.getElementById("moments").textContent`;
@@ -734,39 +953,69 @@ async function passUntil(page, expression, look) {
 
 /** Saves a picture of the page if `SCREENSHOTS` names a folder. @param {Page} page @param {string} name */
 async function screenshot(page, name) {
-  if (process.env.SCREENSHOTS) writeFileSync(join(process.env.SCREENSHOTS, `${name}.png`), (await page.send("Page.captureScreenshot")).data, "base64");
+  if (process.env.SCREENSHOTS)
+    writeFileSync(
+      join(process.env.SCREENSHOTS, `${name}.png`),
+      (await page.send("Page.captureScreenshot")).data,
+      "base64",
+    );
 }
 
-for (const [width, height] of [[1440, 900], [390, 844]]) {
-  test(`the page opens with a running cluster, which replaces its crashed leader, at ${width} × ${height}`, () => inPage(url, async (page) => {
-    const look = async (/** @type {string} */ moment) => {
-      await screenshot(page, `${width}-${moment}`);
-      assert.deepEqual(await page.value(unseen("#invite, #first, #crash, #run, .node, #slots tbody th, #status, #band, #moments li:first-child")), [], moment);
-      assert.equal(await page.value("document.documentElement.scrollWidth <= innerWidth"), true);
-    };
-    await passUntil(page, `${learned("A2:y")} && document.querySelector(".flying svg") !== null`);
-    await page.value("pass(100).then(() => pass(100)).then(() => pass(100))");
-    await look("1-before");
-    await page.click("Crash the leader");
-    await passUntil(page, `${moments}.includes("The leader n1 crashes") && !document.querySelector(".flying")`);
-    const before = await page.value(timers);
-    await page.value("pass(100)");
-    assert.deepEqual((await page.value(timers)).map((left, index) => left < before[index]), [true, true], "both timers run down");
-    await passUntil(page, `/n[23] starts an election/.test(${moments})`);
-    await page.value("pass(100).then(() => pass(100)).then(() => pass(100))");
-    assert.deepEqual(await page.value(`[${names(".node.leader")}, ${names(".outage")}]`), [[], ["down"]]);
-    assert.match((await page.value(names(".flying"))).join(), /Prepare/);
-    await look("2-election");
-    await passUntil(page, `${learned("A5:b")}`);
-    assert.match(await page.value(`${names(".node.leader")} + ${names(".outage")}`), /^Node n[23], leader in b\d.[23]\d{3} ms$/);
-    await look("3-after");
-  }, { width, height, hasFrames: true }));
+for (const [width, height] of [
+  [1440, 900],
+  [390, 844],
+]) {
+  test(`the page opens with a running cluster, which replaces its crashed leader, at ${width} × ${height}`, () =>
+    inPage(
+      url,
+      async (page) => {
+        const look = async (/** @type {string} */ moment) => {
+          await screenshot(page, `${width}-${moment}`);
+          assert.deepEqual(
+            await page.value(
+              unseen("#invite, #first, #crash, #run, .node, #slots tbody th, #status, #band, #moments li:first-child"),
+            ),
+            [],
+            moment,
+          );
+          assert.equal(await page.value("document.documentElement.scrollWidth <= innerWidth"), true);
+        };
+        await passUntil(page, `${learned("A2:y")} && document.querySelector(".flying svg") !== null`);
+        await page.value("pass(100).then(() => pass(100)).then(() => pass(100))");
+        await look("1-before");
+        await page.click("Crash the leader");
+        await passUntil(page, `${moments}.includes("The leader n1 crashes") && !document.querySelector(".flying")`);
+        const before = await page.value(timers);
+        await page.value("pass(100)");
+        assert.deepEqual(
+          (await page.value(timers)).map((left, index) => left < before[index]),
+          [true, true],
+          "both timers run down",
+        );
+        await passUntil(page, `/n[23] starts an election/.test(${moments})`);
+        await page.value("pass(100).then(() => pass(100)).then(() => pass(100))");
+        assert.deepEqual(await page.value(`[${names(".node.leader")}, ${names(".outage")}]`), [[], ["down"]]);
+        assert.match((await page.value(names(".flying"))).join(), /Prepare/);
+        await look("2-election");
+        await passUntil(page, `${learned("A5:b")}`);
+        assert.match(
+          await page.value(`${names(".node.leader")} + ${names(".outage")}`),
+          /^Node n[23], leader in b\d.[23]\d{3} ms$/,
+        );
+        await look("3-after");
+      },
+      { width, height, hasFrames: true },
+    ));
 }
 
 for (const { name, script } of CLUSTERS.slice(1)) {
   testPage(`${name} goes on after a fault`, "", async (page) => {
-    await page.value(`{ const it = document.getElementById("clusters"); it.value = ${JSON.stringify(script)}; it.dispatchEvent(new Event("change")); }`);
-    await page.until(`decodeURIComponent(location.hash).includes(${JSON.stringify(script.split("\n\n")[0])}) && ${isRunning}`);
+    await page.value(
+      `{ const it = document.getElementById("clusters"); it.value = ${JSON.stringify(script)}; it.dispatchEvent(new Event("change")); }`,
+    );
+    await page.until(
+      `decodeURIComponent(location.hash).includes(${JSON.stringify(script.split("\n\n")[0])}) && ${isRunning}`,
+    );
     await hurry(page);
     await page.until(name.startsWith("Basic") ? `${moments}.includes("tries again")` : learned("A2:y"));
     await page.click(name.startsWith("Basic") ? "Restart n3" : "Crash the leader");
@@ -790,7 +1039,9 @@ testPage("a student pauses, acts by hand, goes back, and shares the run", "", as
   await clickAtNode(page, "Restart: n1");
   await page.until(isAt(paused + 2));
   const story = await page.value(moments);
-  await page.value(`[...document.querySelectorAll("#moments li")].find((it) => it.textContent.match(/n[23] becomes the leader in/)).querySelector("button").click()`);
+  await page.value(
+    `[...document.querySelectorAll("#moments li")].find((it) => it.textContent.match(/n[23] becomes the leader in/)).querySelector("button").click()`,
+  );
   await page.until(`document.querySelector("#moments li").textContent.match(/n[23] becomes the leader in/)`);
   await page.until(`location.hash.startsWith("#${await position()}:")`);
   // The receiver of the link sees the rest of the run as it was, with the restart.
@@ -804,32 +1055,43 @@ testPage("a student pauses, acts by hand, goes back, and shares the run", "", as
 const FIVE = hash(CLUSTERS[1].script, 3);
 const sides = `[...document.querySelectorAll(".side")].map((it) => it.ariaLabel.replace("Side with ", "") + ": " + it.querySelector("b").textContent).join(" | ")`;
 const status = `document.getElementById("status").textContent`;
-const visible = (/** @type {string} */ parts) => `[...document.querySelectorAll("${parts}")].filter((it) => it.checkVisibility())`;
+const visible = (/** @type {string} */ parts) =>
+  `[...document.querySelectorAll("${parts}")].filter((it) => it.checkVisibility())`;
 /** The middle of the first of these parts. @param {Page} page @param {string} part */
-const middle = (page, part) => page.value(`(({ x, y, width, height }) => ({ x: x + width / 2, y: y + height / 2 }))(document.querySelector('${part}').getBoundingClientRect())`);
+const middle = (page, part) =>
+  page.value(
+    `(({ x, y, width, height }) => ({ x: x + width / 2, y: y + height / 2 }))(document.querySelector('${part}').getBoundingClientRect())`,
+  );
 
-testPage("the network is split and healed with a button, the keyboard, the mouse and a finger, while the clock runs", FIVE, async (page) => {
-  const becomes = (/** @type {string} */ expected) => page.until(`${sides} === "${expected}" && ${isRunning} && document.getAnimations().length === 0`);
-  const heal = () => page.click("Heal the network").then(() => becomes(""));
-  await page.click("Cut off the leader");
-  await becomes("n1: ✗ no majority | n2, n3, n4, n5: ✓ a majority");
-  await heal();
-  await page.value(`document.getElementById("splits").focus()`);
-  // The first key opens the list.
-  for (const key of ["ArrowDown", "ArrowDown", "ArrowDown", "Enter"]) await page.press(key);
-  await becomes("n1, n3: ✗ no majority | n2, n4, n5: ✓ a majority");
-  assert.doesNotMatch(await page.value(moments), /n1 n2 \|/, "a split that the keys pass is not made");
-  await heal();
-  // The line passes between the two lowest nodes and the others.
-  const [high, low] = [await middle(page, '[data-key="n2"]'), await middle(page, '[data-key="n3"]')];
-  const line = [0, 1, 2].map((step) => ({ x: high.x - 150 * step, y: (high.y + low.y) / 2 }));
-  for (const [index, type] of ["mousePressed", "mouseMoved", "mouseReleased"].entries()) await page.send("Input.dispatchMouseEvent", { type, ...line[index], button: "left" });
-  await becomes("n1, n2, n5: ✓ a majority | n3, n4: ✗ no majority");
-  await heal();
-  await page.send("Emulation.setTouchEmulationEnabled", { enabled: true });
-  for (const [index, type] of ["touchStart", "touchMove", "touchMove", "touchEnd"].entries()) await page.send("Input.dispatchTouchEvent", { type, touchPoints: line.slice(index, index + 1) });
-  await becomes("n1, n2, n5: ✓ a majority | n3, n4: ✗ no majority");
-});
+testPage(
+  "the network is split and healed with a button, the keyboard, the mouse and a finger, while the clock runs",
+  FIVE,
+  async (page) => {
+    const becomes = (/** @type {string} */ expected) =>
+      page.until(`${sides} === "${expected}" && ${isRunning} && document.getAnimations().length === 0`);
+    const heal = () => page.click("Heal the network").then(() => becomes(""));
+    await page.click("Cut off the leader");
+    await becomes("n1: ✗ no majority | n2, n3, n4, n5: ✓ a majority");
+    await heal();
+    await page.value(`document.getElementById("splits").focus()`);
+    // The first key opens the list.
+    for (const key of ["ArrowDown", "ArrowDown", "ArrowDown", "Enter"]) await page.press(key);
+    await becomes("n1, n3: ✗ no majority | n2, n4, n5: ✓ a majority");
+    assert.doesNotMatch(await page.value(moments), /n1 n2 \|/, "a split that the keys pass is not made");
+    await heal();
+    // The line passes between the two lowest nodes and the others.
+    const [high, low] = [await middle(page, '[data-key="n2"]'), await middle(page, '[data-key="n3"]')];
+    const line = [0, 1, 2].map((step) => ({ x: high.x - 150 * step, y: (high.y + low.y) / 2 }));
+    for (const [index, type] of ["mousePressed", "mouseMoved", "mouseReleased"].entries())
+      await page.send("Input.dispatchMouseEvent", { type, ...line[index], button: "left" });
+    await becomes("n1, n2, n5: ✓ a majority | n3, n4: ✗ no majority");
+    await heal();
+    await page.send("Emulation.setTouchEmulationEnabled", { enabled: true });
+    for (const [index, type] of ["touchStart", "touchMove", "touchMove", "touchEnd"].entries())
+      await page.send("Input.dispatchTouchEvent", { type, touchPoints: line.slice(index, index + 1) });
+    await becomes("n1, n2, n5: ✓ a majority | n3, n4: ✗ no majority");
+  },
+);
 
 /** The messages that lie on a node, and the parts of the picture and the story whose letters are smaller than this. @param {number} pixels */
 const illegible = (pixels) => `[
@@ -841,63 +1103,110 @@ const illegible = (pixels) => `[
   ...${visible(".flying, .pile b, .pile small, .node *, .caller, .side p, #status, #move, #moments span, .cell b")}.filter((it) => parseFloat(getComputedStyle(it).fontSize) < ${pixels}),
 ].map((it) => it.outerHTML)`;
 
-for (const [width, height, pixels] of [[1024, 768, 15], [1440, 900, 15], [390, 844, 12]]) {
-  test(`one side of a split answers while the other waits, and a pause is calm, at ${width} × ${height}`, () => inPage(url + FIVE, async (page) => {
-    const isLegible = async () => assert.deepEqual(await page.value(illegible(pixels)), []);
-    await page.value(`document.getElementById("speed").selectedOptions[0].value = "200"`);
-    await page.click("Run the clock");
-    await passUntil(page, learned("A1:x"), isLegible);
-    await page.value(`{ const it = document.getElementById("splits"); it.value = "n1 n2 | n3 n4 n5"; it.dispatchEvent(new Event("change")); }`);
-    await page.value("pass(0).then(() => document.getAnimations().forEach((it) => it.finish()))");
-    assert.match(await page.value(status), /^The service is down until n3, n4 or n5 wins an election/);
-    await passUntil(page, `document.querySelector(".quorum .caller.answered") !== null`, isLegible);
-    assert.deepEqual(await page.value(names(".caller")), ["Client A ✗ waiting on A2:y", "Client B ✓ completed B1:g"]);
-    await screenshot(page, `${width}-split`);
-    await page.click("Pause");
-    await page.until(`"calm" in document.body.dataset`);
-    await screenshot(page, `${width}-pause`);
-    await isLegible();
-    assert.deepEqual(await page.value(unseen("#cut, #next, .node, #status, #move, #slots tbody th")), []);
-    assert.deepEqual(await page.value(`${visible("main .card")}.map((it) => it.id)`), ["picture", "log", "clock"]);
-    await page.click("Run the clock");
-    await passUntil(page, learned("B9:o"));
-    await screenshot(page, `${width}-later`);
-    assert.deepEqual(await page.value(`[${names(".pinned b")}, ${unseen(".pinned")}]`), [["A2:y", "A2:y", "B1:g", "B1:g", "B1:g"], []], "the lost votes stay in view");
-    await page.click("Heal the network");
-    await passUntil(page, `${moments}.includes("n1 and n2 had voted for A2:y in s1, but there were too few votes")`);
-    assert.equal((await page.value(names(".pinned b")))[0], "B1:g");
-  }, { width, height, hasFrames: true, dark: width === 1024 }));
+for (const [width, height, pixels] of [
+  [1024, 768, 15],
+  [1440, 900, 15],
+  [390, 844, 12],
+]) {
+  test(`one side of a split answers while the other waits, and a pause is calm, at ${width} × ${height}`, () =>
+    inPage(
+      url + FIVE,
+      async (page) => {
+        const isLegible = async () => assert.deepEqual(await page.value(illegible(pixels)), []);
+        await page.value(`document.getElementById("speed").selectedOptions[0].value = "200"`);
+        await page.click("Run the clock");
+        await passUntil(page, learned("A1:x"), isLegible);
+        await page.value(
+          `{ const it = document.getElementById("splits"); it.value = "n1 n2 | n3 n4 n5"; it.dispatchEvent(new Event("change")); }`,
+        );
+        await page.value("pass(0).then(() => document.getAnimations().forEach((it) => it.finish()))");
+        assert.match(await page.value(status), /^The service is down until n3, n4 or n5 wins an election/);
+        await passUntil(page, `document.querySelector(".quorum .caller.answered") !== null`, isLegible);
+        assert.deepEqual(await page.value(names(".caller")), [
+          "Client A ✗ waiting on A2:y",
+          "Client B ✓ completed B1:g",
+        ]);
+        await screenshot(page, `${width}-split`);
+        await page.click("Pause");
+        await page.until(`"calm" in document.body.dataset`);
+        await screenshot(page, `${width}-pause`);
+        await isLegible();
+        assert.deepEqual(await page.value(unseen("#cut, #next, .node, #status, #move, #slots tbody th")), []);
+        assert.deepEqual(await page.value(`${visible("main .card")}.map((it) => it.id)`), ["picture", "log", "clock"]);
+        await page.click("Run the clock");
+        await passUntil(page, learned("B9:o"));
+        await screenshot(page, `${width}-later`);
+        assert.deepEqual(
+          await page.value(`[${names(".pinned b")}, ${unseen(".pinned")}]`),
+          [["A2:y", "A2:y", "B1:g", "B1:g", "B1:g"], []],
+          "the lost votes stay in view",
+        );
+        await page.click("Heal the network");
+        await passUntil(
+          page,
+          `${moments}.includes("n1 and n2 had voted for A2:y in s1, but there were too few votes")`,
+        );
+        assert.equal((await page.value(names(".pinned b")))[0], "B1:g");
+      },
+      { width, height, hasFrames: true, dark: width === 1024 },
+    ));
 }
 
-testPage("the captions and the clients of narrow sides fit on a phone", hash(`${log("multi", 7)}cut n1\ncut n2\ncut n3\n`, 5), async (page) => {
-  for (const sides of [4, 3, 2]) {
-    await page.until(`document.querySelectorAll(".side").length === ${sides}`);
-    assert.deepEqual(await page.value(`${visible(".side, .side p")}.filter((it) => it.clientWidth < it.scrollWidth).map((it) => it.textContent)`), []);
-    await screenshot(page, `390-${sides}-sides`);
-    await page.click("Back");
-  }
-}, { width: 390, height: 844, still: true });
+testPage(
+  "the captions and the clients of narrow sides fit on a phone",
+  hash(`${log("multi", 7)}cut n1\ncut n2\ncut n3\n`, 5),
+  async (page) => {
+    for (const sides of [4, 3, 2]) {
+      await page.until(`document.querySelectorAll(".side").length === ${sides}`);
+      assert.deepEqual(
+        await page.value(
+          `${visible(".side, .side p")}.filter((it) => it.clientWidth < it.scrollWidth).map((it) => it.textContent)`,
+        ),
+        [],
+      );
+      await screenshot(page, `390-${sides}-sides`);
+      await page.click("Back");
+    }
+  },
+  { width: 390, height: 844, still: true },
+);
 
 for (const dark of [false, true]) {
-  testPage(`the links have enough contrast in ${dark ? "dark" : "light"} mode`, FIVE, async (page) => {
-    // The relative luminance and the ratio of 3 for graphics are those of WCAG 2.2, criterion 1.4.11.
-    const luminance = (/** @type {string} */ colour) => colour.match(/\d+/g).map((part) => ((part / 255 + 0.055) / 1.055) ** 2.4)
-      .reduce((sum, part, index) => sum + part * [0.2126, 0.7152, 0.0722][index], 0.05);
-    const colours = await page.value(`[getComputedStyle(document.querySelector(".link")).stroke, getComputedStyle(document.getElementById("picture")).backgroundColor]`);
-    const [low, high] = colours.map(luminance).sort((one, other) => one - other);
-    assert.ok(3 <= high / low && (await page.value(names(".link"))).length === 10, `${colours}`);
-  }, { dark });
+  testPage(
+    `the links have enough contrast in ${dark ? "dark" : "light"} mode`,
+    FIVE,
+    async (page) => {
+      // The relative luminance and the ratio of 3 for graphics are those of WCAG 2.2, criterion 1.4.11.
+      const luminance = (/** @type {string} */ colour) =>
+        colour
+          .match(/\d+/g)
+          .map((part) => ((part / 255 + 0.055) / 1.055) ** 2.4)
+          .reduce((sum, part, index) => sum + part * [0.2126, 0.7152, 0.0722][index], 0.05);
+      const colours = await page.value(
+        `[getComputedStyle(document.querySelector(".link")).stroke, getComputedStyle(document.getElementById("picture")).backgroundColor]`,
+      );
+      const [low, high] = colours.map(luminance).sort((one, other) => one - other);
+      assert.ok(3 <= high / low && (await page.value(names(".link"))).length === 10, `${colours}`);
+    },
+    { dark },
+  );
 }
 
-testPage("a pause opens other panels on request and remembers them, and a single link can be cut there", FIVE, async (page) => {
-  const panels = `${visible("main .card")}.map((it) => it.id || it.dataset.key).join()`;
-  await page.until(`${panels} === "picture,log,clock"`);
-  await page.value(`[...document.querySelectorAll("#panels label")].find((it) => it.textContent === "Messages and links").click()`);
-  await page.leave("location.reload()");
-  await page.until(`${panels} === "picture,messages,log,clock"`);
-  await page.click("Cut n1 → n2");
-  await page.until(`${moments}.includes("The link n1 → n2 is cut.") && ${visible("#ring span.cut")}.length === 1`);
-});
+testPage(
+  "a pause opens other panels on request and remembers them, and a single link can be cut there",
+  FIVE,
+  async (page) => {
+    const panels = `${visible("main .card")}.map((it) => it.id || it.dataset.key).join()`;
+    await page.until(`${panels} === "picture,log,clock"`);
+    await page.value(
+      `[...document.querySelectorAll("#panels label")].find((it) => it.textContent === "Messages and links").click()`,
+    );
+    await page.leave("location.reload()");
+    await page.until(`${panels} === "picture,messages,log,clock"`);
+    await page.click("Cut n1 → n2");
+    await page.until(`${moments}.includes("The link n1 → n2 is cut.") && ${visible("#ring span.cut")}.length === 1`);
+  },
+);
 
 testPage("after a second crash, the page says that a majority is missing", "", async (page) => {
   await hurry(page);
@@ -905,39 +1214,54 @@ testPage("after a second crash, the page says that a majority is missing", "", a
   await page.until(`${moments}.includes("gets a response again")`);
   await page.click("Crash the leader");
   await page.until(`/which can't reach a majority. .\\d+ more like this/.test(${moments})`);
-  assert.match(await page.value(status), /too few nodes are running: 1 of 3 nodes is not a majority. To recover, restart n1.$/);
+  assert.match(
+    await page.value(status),
+    /too few nodes are running: 1 of 3 nodes is not a majority. To recover, restart n1.$/,
+  );
   await page.click("Restart n1");
   await page.until(`${status}.startsWith("The service is up")`);
 });
 
-testPage("the clock goes on from a run that was played by hand", hash(`${log("multi", 5)}crash n1\n`, 3), async (page) => {
-  assert.match(await page.value(hint), /You can run the clock/);
-  await hurry(page);
-  await page.click("Run the clock");
-  await page.until(`${moments}.includes("gets a response again")`);
-});
+testPage(
+  "the clock goes on from a run that was played by hand",
+  hash(`${log("multi", 5)}crash n1\n`, 3),
+  async (page) => {
+    assert.match(await page.value(hint), /You can run the clock/);
+    await hurry(page);
+    await page.click("Run the clock");
+    await page.until(`${moments}.includes("gets a response again")`);
+  },
+);
 
-testPage("the clock runs again after a reload, and a lesson does not ask with the settings of the last run", "", async (page) => {
-  await page.leave("location.reload()");
-  await page.until(`"running" in document.body.dataset`);
-  await drag(page, "timeout", 400);
-  await page.click("Crash the leader");
-  await page.click("Crash the leader");
-  await page.click("Pause");
-  await page.until(`!(${isRunning}) && decodeURIComponent(location.hash).includes("crash n1  # at")`);
-  assert.equal(await page.value(`document.getElementById("problem").textContent`), "");
-  await page.value(`location.hash = "#lesson-16"`);
-  await page.until(`document.getElementById("question").textContent.includes("less than 150 ms")`);
-});
+testPage(
+  "the clock runs again after a reload, and a lesson does not ask with the settings of the last run",
+  "",
+  async (page) => {
+    await page.leave("location.reload()");
+    await page.until(`"running" in document.body.dataset`);
+    await drag(page, "timeout", 400);
+    await page.click("Crash the leader");
+    await page.click("Crash the leader");
+    await page.click("Pause");
+    await page.until(`!(${isRunning}) && decodeURIComponent(location.hash).includes("crash n1  # at")`);
+    assert.equal(await page.value(`document.getElementById("problem").textContent`), "");
+    await page.value(`location.hash = "#lesson-16"`);
+    await page.until(`document.getElementById("question").textContent.includes("less than 150 ms")`);
+  },
+);
 
 testPage("the clock stops when the program gives no answer", "", async (page) => {
-  await page.value(`{ const { parse } = JSON; JSON.parse = () => { JSON.parse = parse; throw new Error("no answer"); }; }`);
+  await page.value(
+    `{ const { parse } = JSON; JSON.parse = () => { JSON.parse = parse; throw new Error("no answer"); }; }`,
+  );
   await page.until(`!(${isRunning}) && document.getElementById("problem").textContent === "no answer"`);
 });
 
 testPage("the running cluster leads a beginner to the essay", "", async (page) => {
   await page.leave(`document.getElementById("essay").click()`);
-  await page.until(`document.title === "Invent Paxos" && document.querySelector("#controls button")?.textContent === "Next"`);
+  await page.until(
+    `document.title === "Invent Paxos" && document.querySelector("#controls button")?.textContent === "Next"`,
+  );
 });
 
 testPage("the running cluster leads to lesson 1", "", async (page) => {
@@ -946,11 +1270,17 @@ testPage("the running cluster leads to lesson 1", "", async (page) => {
 });
 
 for (const still of [false, true]) {
-  test(`the clock moves ${still ? "in steps if the student wants no motion" : "in each frame"}`, () => inPage(url, async (page) => {
-    const times = new Set();
-    for (let tenth = 0; tenth < 21; tenth += 1) times.add(await page.value(`pass(100).then(() => document.getElementById("time").textContent)`));
-    assert.equal(times.size, still ? 4 : 21);
-  }, { still, hasFrames: true }));
+  test(`the clock moves ${still ? "in steps if the student wants no motion" : "in each frame"}`, () =>
+    inPage(
+      url,
+      async (page) => {
+        const times = new Set();
+        for (let tenth = 0; tenth < 21; tenth += 1)
+          times.add(await page.value(`pass(100).then(() => document.getElementById("time").textContent)`));
+        assert.equal(times.size, still ? 4 : 21);
+      },
+      { still, hasFrames: true },
+    ));
 }
 
 testPage("the lessons about failure detection measure what the student has predicted", "#lesson-16", async (page) => {
@@ -964,59 +1294,116 @@ testPage("the lessons about failure detection measure what the student has predi
     await page.click(next);
     await page.until(`"unseen" in document.body.dataset`);
   };
-  await predict(["less than 150 ms", "noticing the crash"], /^✗ .*“less than 150 ms” was wrong, and “noticing the crash” was right. The service was down for [23]\d\d ms/, "Predict again");
+  await predict(
+    ["less than 150 ms", "noticing the crash"],
+    /^✗ .*“less than 150 ms” was wrong, and “noticing the crash” was right. The service was down for [23]\d\d ms/,
+    "Predict again",
+  );
   await drag(page, "timeout", 400);
-  await predict(["400 to 905 ms", "noticing the crash"], /^✓ Goal reached.* down for [4-9]\d\d ms/, `Next lesson: ${LESSONS[16].title}`);
-  await predict(["one", "no"], /^Your prediction.* 1 election started.*Now make the timeout shorter than the round trip of 30 ms/, "Try other settings");
+  await predict(
+    ["400 to 905 ms", "noticing the crash"],
+    /^✓ Goal reached.* down for [4-9]\d\d ms/,
+    `Next lesson: ${LESSONS[16].title}`,
+  );
+  await predict(
+    ["one", "no"],
+    /^Your prediction.* 1 election started.*Now make the timeout shorter than the round trip of 30 ms/,
+    "Try other settings",
+  );
   await drag(page, "timeout", 30);
   await drag(page, "delay", 100);
-  await predict(["none", "no"], /No election started.* down for 2,000 of 2,000 ms, but all invariants held/, "Try other settings");
+  await predict(
+    ["none", "no"],
+    /No election started.* down for 2,000 of 2,000 ms, but all invariants held/,
+    "Try other settings",
+  );
   await drag(page, "timeout", 100);
   await drag(page, "delay", 60);
-  await predict(["several", "no"], /^✓ Goal reached.* elections started, \d+ of them needlessly.* all invariants held/, "");
-  const sentences = await page.value(`[...document.querySelectorAll("#goal span")].map((it) => it.textContent.split(". ").length)`);
+  await predict(
+    ["several", "no"],
+    /^✓ Goal reached.* elections started, \d+ of them needlessly.* all invariants held/,
+    "",
+  );
+  const sentences = await page.value(
+    `[...document.querySelectorAll("#goal span")].map((it) => it.textContent.split(". ").length)`,
+  );
   assert.deepEqual(sentences, [1, 2, 1], "the verdict has three short lines");
   await screenshot(page, "lesson-17");
 });
 
-testPage("in a translation, the running clock leaves the text of its buttons alone", "", async (page) => {
-  await passUntil(page, learned("A1:x"));
-  await page.value(`translate(); globalThis.pressed = document.querySelector("#run font")`);
-  await passUntil(page, learned("A2:y"));
-  assert.ok(await page.value("pressed.isConnected"), "a click on “Pause” would be lost");
-  await page.value("pressed.click()");
-  await page.until(`document.getElementById("run").textContent === "Run the clock"`);
-}, { hasFrames: true, first: translator });
+testPage(
+  "in a translation, the running clock leaves the text of its buttons alone",
+  "",
+  async (page) => {
+    await passUntil(page, learned("A1:x"));
+    await page.value(`translate(); globalThis.pressed = document.querySelector("#run font")`);
+    await passUntil(page, learned("A2:y"));
+    assert.ok(await page.value("pressed.isConnected"), "a click on “Pause” would be lost");
+    await page.value("pressed.click()");
+    await page.until(`document.getElementById("run").textContent === "Run the clock"`);
+  },
+  { hasFrames: true, first: translator },
+);
 
-testPage("a lesson and the clock need no optional feature of the browser", "", async (page) => {
-  await passUntil(page, learned("A1:x"));
-  await page.click("Start lesson 1");
-  await page.until(isAt(0));
-  await page.click("Ask n1 to propose blue");
-  await page.until(isAt(1));
-}, { hasFrames: true, first: withoutFeatures });
+testPage(
+  "a lesson and the clock need no optional feature of the browser",
+  "",
+  async (page) => {
+    await passUntil(page, learned("A1:x"));
+    await page.click("Start lesson 1");
+    await page.until(isAt(0));
+    await page.click("Ask n1 to propose blue");
+    await page.until(isAt(1));
+  },
+  { hasFrames: true, first: withoutFeatures },
+);
 
 for (const dark of [false, true]) {
-  testPage(`without recent CSS, the ${dark ? "dark" : "light"} page keeps its colours and its layout`, hash(`${HEAD}request n1 propose blue\nstabilize\n`, 2), async (page) => {
-    const LOOK = `["body", "#lessons", "#next", "#cut"].map((it) => getComputedStyle(document.querySelector(it)))
+  testPage(
+    `without recent CSS, the ${dark ? "dark" : "light"} page keeps its colours and its layout`,
+    hash(`${HEAD}request n1 propose blue\nstabilize\n`, 2),
+    async (page) => {
+      const LOOK = `["body", "#lessons", "#next", "#cut"].map((it) => getComputedStyle(document.querySelector(it)))
       .map((it) => [it.color, it.backgroundColor, it.border, it.display])`;
-    await page.until(learned("blue"));
-    const before = await page.value(LOOK);
-    await page.value(`document.styleSheets[0].disabled = true; document.adoptedStyleSheets = [new CSSStyleSheet()];
+      await page.until(learned("blue"));
+      const before = await page.value(LOOK);
+      await page.value(`document.styleSheets[0].disabled = true; document.adoptedStyleSheets = [new CSSStyleSheet()];
       document.adoptedStyleSheets[0].replaceSync(${JSON.stringify(withoutRecentCss(readFileSync("page/style.css", "utf8")))})`);
-    assert.deepEqual(await page.value(LOOK), before);
-    assert.notEqual(await page.value(`getComputedStyle(document.querySelector("#slots .learned")).backgroundColor`), "rgba(0, 0, 0, 0)");
-    assert.ok(await page.value(`document.getElementById("ring").clientHeight > 200`));
-  }, { dark });
+      assert.deepEqual(await page.value(LOOK), before);
+      assert.notEqual(
+        await page.value(`getComputedStyle(document.querySelector("#slots .learned")).backgroundColor`),
+        "rgba(0, 0, 0, 0)",
+      );
+      assert.ok(await page.value(`document.getElementById("ring").clientHeight > 200`));
+    },
+    { dark },
+  );
 }
 
 test("browsers keep finished lessons under these names, so a lesson with a new title needs `storedAs`", () => {
-  assert.deepEqual(LESSONS.map(({ title, storedAs = title }) => storedAs), [
-    "A value is chosen", "The proposer crashes", "The highest ballot", "Two proposers block each other", "A crash before the sync",
-    "Break a wrong acceptor", "A new leader finishes old work", "A collision in Fast Paxos", "One election, three commands",
-    "A promise covers unused slots", "Fill the log", "My vote is not the result", "Sent twice", "The leader that does not know",
-    "Who votes in this slot?", "How long is the service down?", "A timeout shorter than a round trip", "Two sides, two leaders",
-  ]);
+  assert.deepEqual(
+    LESSONS.map(({ title, storedAs = title }) => storedAs),
+    [
+      "A value is chosen",
+      "The proposer crashes",
+      "The highest ballot",
+      "Two proposers block each other",
+      "A crash before the sync",
+      "Break a wrong acceptor",
+      "A new leader finishes old work",
+      "A collision in Fast Paxos",
+      "One election, three commands",
+      "A promise covers unused slots",
+      "Fill the log",
+      "My vote is not the result",
+      "Sent twice",
+      "The leader that does not know",
+      "Who votes in this slot?",
+      "How long is the service down?",
+      "A timeout shorter than a round trip",
+      "Two sides, two leaders",
+    ],
+  );
 });
 
 test("saved links keep their format", () => {
@@ -1032,36 +1419,63 @@ testPage("lesson 1 stays finished for a student who finished it under its earlie
 });
 
 // Pixels depend on the fonts of the machine. So the test compares the texts and the style from which the frames were made.
-test("the README's animation shows this page", () => inPage(url, async (page) => {
-  const digest = createHash("sha256").update(readFileSync("page/style.css"));
-  /** @type {Buffer[]} */
-  const frames = [];
-  const HEIGHT = 500;
-  const film = async () => {
-    const lowest = await page.value(`Math.max(...["picture", "clock"].map((id) => document.getElementById(id).getBoundingClientRect().bottom)) - document.querySelector("main").offsetTop`);
-    assert.ok(lowest <= HEIGHT, `the edge of the frame cuts off ${lowest - HEIGHT} pixels`);
-    if (!process.env.UPDATE_GOLDEN) return;
-    const clip = await page.value(`({ x: 0, y: document.querySelector("main").offsetTop, width: 1000, height: ${HEIGHT}, scale: 1 })`);
-    frames.push(Buffer.from((await page.send("Page.captureScreenshot", { clip })).data, "base64"));
-  };
-  await page.value(`document.getElementById("speed").selectedOptions[0].value = "700"`);
-  // The frames have room for three moments.
-  const style = "#moments li:nth-child(n + 4), #settings, #words, #by-line { display: none } #ring { height: 20rem !important }";
-  await page.value(`document.head.append(Object.assign(document.createElement("style"), { textContent: "${style}" }))`);
-  // The client has its answer at the crash. A command that it sent again would take two slots, which needs an explanation.
-  await passUntil(page, `document.querySelector(".caller").textContent.includes("completed A2:y")`, film);
-  await page.click("Crash the leader");
-  await passUntil(page, learned("A4:a"), film);
-  assert.match(await page.value(`document.getElementById("counts").textContent`), /^Elections: 1/, "a first reader sees the simple case");
-  const log = await page.value(names("#slots tbody tr:last-child .cell b"));
-  assert.deepEqual(log.filter(Boolean), ["A1:x", "A2:y", "A3:z", "A4:a"]);
-  const texts = await page.value(`["#by-clock", "#legend", "#counts", "#strip small", "#status", "#moments"].map((it) => document.querySelector(it).textContent).join()`);
-  const found = `${digest.update(texts.replace(/\d+ ms/g, "")).digest("hex")}\n`;
-  if (process.env.UPDATE_GOLDEN) {
-    const filter = "tpad=stop_mode=clone:stop_duration=2,split[a][b];[a]palettegen=max_colors=128[p];[b][p]paletteuse=dither=none";
-    execFileSync("ffmpeg", ["-v", "error", "-y", "-f", "image2pipe", "-framerate", "10", "-i", "-", "-vf", filter, ANIMATION], { input: Buffer.concat(frames) });
-    writeFileSync("tests/picture.sha256", found);
-  }
-  assert.equal(readFileSync("tests/picture.sha256", "utf8"), found, "`UPDATE_GOLDEN=1 cargo xtask page` films it again, with ffmpeg");
-  assert.ok(statSync(ANIMATION).size <= 1_000_000, "a README loads quickly");
-}, { width: 1015, height: 670, hasFrames: true }));
+test("the README's animation shows this page", () =>
+  inPage(
+    url,
+    async (page) => {
+      const digest = createHash("sha256").update(readFileSync("page/style.css"));
+      /** @type {Buffer[]} */
+      const frames = [];
+      const HEIGHT = 500;
+      const film = async () => {
+        const lowest = await page.value(
+          `Math.max(...["picture", "clock"].map((id) => document.getElementById(id).getBoundingClientRect().bottom)) - document.querySelector("main").offsetTop`,
+        );
+        assert.ok(lowest <= HEIGHT, `the edge of the frame cuts off ${lowest - HEIGHT} pixels`);
+        if (!process.env.UPDATE_GOLDEN) return;
+        const clip = await page.value(
+          `({ x: 0, y: document.querySelector("main").offsetTop, width: 1000, height: ${HEIGHT}, scale: 1 })`,
+        );
+        frames.push(Buffer.from((await page.send("Page.captureScreenshot", { clip })).data, "base64"));
+      };
+      await page.value(`document.getElementById("speed").selectedOptions[0].value = "700"`);
+      // The frames have room for three moments.
+      const style =
+        "#moments li:nth-child(n + 4), #settings, #words, #by-line { display: none } #ring { height: 20rem !important }";
+      await page.value(
+        `document.head.append(Object.assign(document.createElement("style"), { textContent: "${style}" }))`,
+      );
+      // The client has its answer at the crash. A command that it sent again would take two slots, which needs an explanation.
+      await passUntil(page, `document.querySelector(".caller").textContent.includes("completed A2:y")`, film);
+      await page.click("Crash the leader");
+      await passUntil(page, learned("A4:a"), film);
+      assert.match(
+        await page.value(`document.getElementById("counts").textContent`),
+        /^Elections: 1/,
+        "a first reader sees the simple case",
+      );
+      const log = await page.value(names("#slots tbody tr:last-child .cell b"));
+      assert.deepEqual(log.filter(Boolean), ["A1:x", "A2:y", "A3:z", "A4:a"]);
+      const texts = await page.value(
+        `["#by-clock", "#legend", "#counts", "#strip small", "#status", "#moments"].map((it) => document.querySelector(it).textContent).join()`,
+      );
+      const found = `${digest.update(texts.replace(/\d+ ms/g, "")).digest("hex")}\n`;
+      if (process.env.UPDATE_GOLDEN) {
+        const filter =
+          "tpad=stop_mode=clone:stop_duration=2,split[a][b];[a]palettegen=max_colors=128[p];[b][p]paletteuse=dither=none";
+        execFileSync(
+          "ffmpeg",
+          ["-v", "error", "-y", "-f", "image2pipe", "-framerate", "10", "-i", "-", "-vf", filter, ANIMATION],
+          { input: Buffer.concat(frames) },
+        );
+        writeFileSync("tests/picture.sha256", found);
+      }
+      assert.equal(
+        readFileSync("tests/picture.sha256", "utf8"),
+        found,
+        "`UPDATE_GOLDEN=1 cargo xtask page` films it again, with ffmpeg",
+      );
+      assert.ok(statSync(ANIMATION).size <= 1_000_000, "a README loads quickly");
+    },
+    { width: 1015, height: 670, hasFrames: true },
+  ));
