@@ -316,4 +316,4 @@ pub(crate) fn shorten_to_rows(text: &str, rows: usize) -> String {
 }
 
 /// The assumed width of the student's terminal.
-pub(crate) const SCREEN_COLUMNS: usize = 120;
+const SCREEN_COLUMNS: usize = 120;

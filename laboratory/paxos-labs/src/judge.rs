@@ -133,7 +133,7 @@ pub(crate) fn append_diagnosis(text: &str, diagnosis: &str) -> String {
 
 /// Returns a sentence that says which `input` triggers a mistake.
 pub(crate) fn describe_trigger(input: &str) -> String {
-    format!("This happens when {}.", shorten_to_rows(input, 2))
+    format!("This happens when {}.", shorten_to_rows(input, MAX_INPUT_ROWS))
 }
 
 /// The result of playing a [`Scenario`] with the student's rules.
@@ -283,6 +283,8 @@ fn find_best_counterexample(lab: &Lab, rules: &'static Rules, max_states: usize)
     (counterexample.or(symptom), states)
 }
 
+/// How many screen rows the description of a test case may fill.
+const MAX_INPUT_ROWS: usize = 20;
 /// How many chances a nondeterministic rule gets to reproduce the run of a known bug.
 const MAX_REPLAY_ATTEMPTS: usize = 20;
 /// The consequence reported for a rule that returns different results for the same input.

@@ -21,7 +21,7 @@
 //!    complete node, which `suite.rs` tests as well. If the only failure is a test case, `scenario.rs` turns that case
 //!    into a run.
 //! 6. `diagnostics.rs` identifies the mistake that explains a run. `render.rs` formats the run for the student and for
-//!    the `paxos play` page, and `screen.rs` keeps the verdict short.
+//!    the `paxos play` page, and `screen.rs` lays out the verdict.
 //! 7. `student.rs` is the program that the student runs. `panics.rs` handles a rule that panics, and `page.rs` shows
 //!    the rule in the browser.
 //!

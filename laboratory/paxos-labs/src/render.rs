@@ -25,7 +25,7 @@ pub struct Shown {
     pub title: String,
     /// The run's commands, annotated with their effects.
     pub script: String,
-    /// A text diagram for the terminal. Empty if it would be too long to read.
+    /// A text diagram for the terminal. Empty in the replicated log labs.
     pub diagram: String,
     /// A space-time diagram in SVG format.
     pub drawing: String,
@@ -160,9 +160,8 @@ fn replay_and_draw(script: &Script, world: World<Node>) -> (Replayed<Node>, Show
         drawing.violates(invariant.name());
     }
 
-    let diagram = if diagram.text().lines().count() <= MAX_DIAGRAM_LINES { diagram.text() } else { "" };
     let script = without_header(&replayed.text).trim_end().to_owned();
-    (replayed, Shown { script, diagram: diagram.to_owned(), drawing: drawing.finish(), ..Shown::default() })
+    (replayed, Shown { script, diagram: diagram.text().to_owned(), drawing: drawing.finish(), ..Shown::default() })
 }
 
 /// Returns a script for `paxos play`, and a phrase that says what it shows. The page doesn't have the student's rule,
@@ -264,9 +263,6 @@ fn describe_misleading_promise(packet: &Packet<Message>, world: &World<Node>) ->
         format!("It will still refuse to vote in {ballot}, so this promise only misleads the proposer of {ballot}.")
     })
 }
-
-/// A text diagram with more lines than this is too hard to read, and is left out.
-const MAX_DIAGRAM_LINES: usize = 40;
 
 #[cfg(test)]
 mod tests {

@@ -1,22 +1,19 @@
-//! Formats a verdict to fit on one terminal screen. The complete run is saved in a file, so it can be abridged here.
+//! Formats a verdict for the terminal. The run is shown with all its effects, because any of them may be the evidence
+//! for the verdict. Only a very long run is abridged, and the text then says so.
 
-use crate::{
-    Shown, Verdict,
-    diagnostics::{SCREEN_COLUMNS, shorten_to_rows},
-};
+use crate::{Shown, Verdict, diagnostics::shorten_to_rows};
 
-/// The assumed height of the student's terminal.
-const SCREEN_ROWS: usize = 60;
-/// The rows reserved for what `paxos lab` prints in addition to the verdict.
-const RESERVED_ROWS: usize = 12;
-/// How many lines of the consequence are shown. The consequence itself can be of any length.
-const MAX_CONSEQUENCE_LINES: usize = 4;
+/// A run with more lines than this is abridged.
+const MAX_SCRIPT_LINES: usize = 400;
+/// An abridged run always keeps this many of its last steps, in which the harm occurs.
+const LAST_STEPS: usize = 30;
+/// A text diagram with more lines than this is too hard to read.
+const MAX_DIAGRAM_LINES: usize = 120;
 /// How many screen rows each line of the consequence may fill.
-const MAX_ROWS_PER_LINE: usize = 5;
+const MAX_ROWS_PER_LINE: usize = 24;
 
 impl Verdict {
-    /// Formats the verdict for the student: the mistake, its consequence and the run. The text fits in 48 rows of 120
-    /// columns.
+    /// Formats the verdict for the student: the mistake, its consequence and the run.
     #[must_use]
     pub fn text(&self) -> String {
         format!("{}.{}", self.headline(), self.details())
@@ -27,30 +24,27 @@ impl Verdict {
         shorten_to_rows(self.mistake.as_deref().unwrap_or_default(), 2)
     }
 
-    /// Returns the consequence, the most similar known bug, and as much of the run as fits.
+    /// Returns the consequence, the most similar known bug, and the run.
     pub(crate) fn details(&self) -> String {
         let mut text = String::new();
-        for line in self.consequence.lines().take(MAX_CONSEQUENCE_LINES) {
+        for line in self.consequence.lines() {
             text.extend(["\n", &shorten_to_rows(line, MAX_ROWS_PER_LINE)]);
         }
 
         let Some(shown) = &self.shown else { return text };
         text.extend([&describe_known_bug(shown).unwrap_or_default(), "\n\n", &shown.title, ":\n\n"]);
-        let used_rows = count_rows(&format!("{}.{text}", self.headline()));
-        let free_rows = (SCREEN_ROWS - RESERVED_ROWS).saturating_sub(used_rows);
+        if shown.script.lines().count() <= MAX_SCRIPT_LINES {
+            text += shown.script.trim_end();
+        } else {
+            text += &abridge(&shown.script, &format!("{} {}", self.headline(), self.consequence));
+        }
 
-        // The brief script keeps the commands, but only the most important of their indented effects.
-        let is_essential = |line: &&str| {
-            !line.starts_with(' ') || ["output", "violates", "restart"].iter().any(|word| line.trim().starts_with(word))
-        };
-        let brief_script = shown.script.lines().filter(is_essential).collect::<Vec<_>>().join("\n");
-
-        // Use the first of these layouts that fits.
-        let with_diagram = |script: &str| format!("{script}\n\n{}", shown.diagram).trim_end().to_owned();
-        let layouts =
-            [with_diagram(&shown.script), with_diagram(&brief_script), shown.script.clone(), brief_script.clone()];
-        let layout = layouts.into_iter().find(|layout| count_rows(layout) <= free_rows);
-        text + &layout.unwrap_or_else(|| omit_middle(&brief_script, free_rows)) + "\n"
+        match shown.diagram.lines().count() {
+            0 => {}
+            1..=MAX_DIAGRAM_LINES => text.extend(["\n\n", shown.diagram.trim_end()]),
+            _ => text += "\n\nThe diagram is too long for a terminal and is omitted. See the saved drawing instead.",
+        }
+        text + "\n"
     }
 }
 
@@ -64,22 +58,47 @@ fn describe_known_bug(shown: &Shown) -> Option<String> {
     Some(format!("\n\n{opening} {}: {broken_rule}.{explanation}", mistake.name))
 }
 
-/// Returns the number of terminal rows that `text` occupies once long lines have wrapped.
-fn count_rows(text: &str) -> usize {
-    text.lines().map(|line| line.chars().count().div_ceil(SCREEN_COLUMNS).max(1)).sum()
+/// Keeps the last steps of `script`, its crashes and violations, and every step that mentions a ballot or a slot from
+/// the `verdict`. A step is a command with its indented effects.
+fn abridge(script: &str, verdict: &str) -> String {
+    let mut steps = Vec::<String>::new();
+    for line in script.lines() {
+        match steps.last_mut() {
+            Some(step) if line.starts_with(' ') => step.extend(["\n", line]),
+            _ => steps.push(line.to_owned()),
+        }
+    }
+
+    let mut keywords = vec!["crash", "restart", "violates"];
+    keywords.extend(words(verdict).filter(|word| is_ballot_or_slot(word)));
+
+    let mut kept = Vec::new();
+    let mut omitted_count = 0;
+    for (index, step) in steps.iter().enumerate() {
+        let is_evidence = index + LAST_STEPS >= steps.len() || words(step).any(|word| keywords.contains(&word));
+        if !is_evidence {
+            omitted_count += 1;
+            continue;
+        }
+
+        if omitted_count > 0 {
+            let noun = if omitted_count == 1 { "step" } else { "steps" };
+            kept.push(format!("… {omitted_count} {noun} omitted (`lab play` shows the whole run) …"));
+            omitted_count = 0;
+        }
+        kept.push(step.clone());
+    }
+    kept.join("\n")
 }
 
-/// Fits `script` into `max_rows` rows by leaving out its middle. Three quarters of the rows go to the end, where the
-/// mistake and its consequence usually are.
-fn omit_middle(script: &str, max_rows: usize) -> String {
-    let lines: Vec<String> = script.lines().map(|line| shorten_to_rows(line, 1)).collect();
-    let kept_count = max_rows.saturating_sub(1).min(lines.len()); // one row marks the gap
-    let omitted = lines.len() - kept_count;
-    let head = &lines[..kept_count / 4];
-    let tail = &lines[head.len() + omitted..];
+/// Splits `text` into words, without their surrounding punctuation.
+fn words(text: &str) -> impl Iterator<Item = &str> {
+    text.split_whitespace().map(|word| word.trim_matches(|c: char| !c.is_alphanumeric()))
+}
 
-    let gap = format!("… {omitted} line{} omitted (see the saved run) …", if omitted == 1 { "" } else { "s" });
-    [head, &[gap], tail].concat().join("\n")
+/// Whether `word` looks like `b1.2` or `s0`.
+fn is_ballot_or_slot(word: &str) -> bool {
+    word.strip_prefix(['b', 's']).is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit()))
 }
 
 #[cfg(test)]
@@ -87,16 +106,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_verdict_of_any_length_fits_on_a_screen() {
-        for length in [0, 1, 30, 45, 5_000] {
-            let words = "many words ".repeat(length);
-            let lines = "a line\n".repeat(length);
-            let script = format!("{words}\n{lines}    violates Agreement");
-            let shown = Some(Shown { script, diagram: lines.clone(), ..Shown::default() });
-            let consequence = format!("{words}\n").repeat(9);
+    fn a_very_long_run_keeps_its_evidence_and_says_what_is_omitted() {
+        let steps: Vec<_> = (0..500).map(|slot| format!("deliver\n    Accepted s{slot}")).collect();
+        let shown = Some(Shown { script: steps.join("\n"), diagram: "a row\n".repeat(500), ..Shown::default() });
+        let text = Verdict { shown, ..Verdict::without_run("n1 forgot s25", "It executes s40.") }.text();
 
-            let text = Verdict { shown, ..Verdict::without_run(&(words + &lines), &consequence) }.text();
-            assert!(count_rows(&text) <= SCREEN_ROWS - RESERVED_ROWS && text.contains("violates Agreement"), "{text}");
+        for expected in [&steps[25], &steps[40], &steps[499], "… 14 steps omitted", "See the saved drawing"] {
+            assert!(text.contains(expected), "{expected}: {text}");
         }
+        assert!(!text.contains(&steps[250]), "{text}");
     }
 }

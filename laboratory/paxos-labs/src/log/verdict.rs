@@ -124,7 +124,7 @@ fn render_run(
         let header = Header { mutant: Some(wrong.name.to_owned()), expect: harm.invariant, ..playback.header.clone() };
         let script = Script::parse(&write_script(&header, &format!("{mistake}.\n{}", harm.explanation))).ok()?;
         let text = script.replay(fresh_world(&(wrong.rules)()), &mut ()).ok()?.text;
-        Some((text, format!("It uses the known bug {}, which behaves like your code in this run.", wrong.name)))
+        Some((text, "It uses a built-in wrong answer that behaves like your code in this run.".to_owned()))
     });
     let (playable, caption) = stand_in_script.unwrap_or_else(|| {
         let caption = "It shows the same steps with the correct rules, because your bug is not one of the known ones.";
@@ -134,25 +134,11 @@ fn render_run(
 
     Some(Shown {
         title: "This run shows the bug".to_owned(),
-        script: without_header(&replayed.text)
-            .lines()
-            .filter(|line| is_worth_showing(line))
-            .collect::<Vec<_>>()
-            .join("\n"),
+        script: without_header(&replayed.text).trim_end().to_owned(),
         drawing: drawing.finish(),
         own: student_script,
         playable,
         plays: caption,
         ..Shown::default()
     })
-}
-
-/// Returns whether the verdict includes this line of a run. Disk records, message arrivals and a node's messages to
-/// itself are left out, because they would obscure what happened.
-fn is_worth_showing(line: &str) -> bool {
-    match line.split_whitespace().collect::<Vec<_>>()[..] {
-        ["disk", ..] | [_, _, "←", ..] => false,
-        [_, from, "→", ..] => !line.contains(&format!("→ {from}  ")),
-        _ => true,
-    }
 }

@@ -53,9 +53,13 @@ fn every_wrong_version_gets_a_distinct_explanation_and_its_stored_run() {
     let mut explanations = BTreeSet::new();
     for wrong in WRONG {
         let verdict = judge_log(wrong.lab, &(wrong.rules)());
+        let printed = verdict.text();
         assert!(explanations.insert(verdict.mistake.expect(wrong.name)), "{} has the sentence of another", wrong.name);
         let shown = verdict.shown.expect(wrong.name);
         assert_eq!(shown.known, wrong.name);
+
+        let (_, stored_steps) = wrong.script.split_once("\n\n").expect("a header");
+        assert!(printed.contains(stored_steps.trim_end()), "{} lacks some effects: {printed}", wrong.name);
 
         let lab_number = 7 + LABS.iter().position(|lab| *lab == wrong.lab).unwrap();
         let script_path =

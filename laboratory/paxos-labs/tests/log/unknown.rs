@@ -275,7 +275,9 @@ fn every_wrong_answer_fails_with_a_counterexample() {
         let solution_replay = script.corrected(correct_world()).replay(correct_world(), &mut ());
         assert_eq!(solution_replay.expect(name).violated, [], "{name}");
 
-        assert!(verdict.text().lines().count() <= 48, "{name}: {}", verdict.text());
+        let printed = verdict.text();
+        let is_complete = verdict.shown.as_ref().is_none_or(|shown| printed.contains(&shown.script));
+        assert!(is_complete || printed.contains("omitted (`lab play`"), "{name}: {printed}");
         _ = writeln!(report, "{name}\n    {}.\n    {}", verdict.mistake.expect(name), verdict.consequence);
     }
 

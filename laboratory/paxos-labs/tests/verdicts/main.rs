@@ -52,10 +52,15 @@ fn grade(lab_name: &str, rules: Rules, max_states: usize) -> Verdict {
     judge(lab, Box::leak(Box::new(rules)), max_states)
 }
 
-/// Checks that `verdict` is a failure that fits on a screen, and appends a one-line summary of it to `text`.
+/// Checks that `verdict` is a failure that shows its evidence, and appends a one-line summary of it to `text`.
 fn append_summary(text: &mut String, name: &str, verdict: &Verdict) {
     let mistake = verdict.mistake.as_ref().unwrap_or_else(|| panic!("{name} has passed"));
-    assert!(verdict.text().lines().count() <= 48, "{name}: {}", verdict.text());
+    if let Some(shown) = &verdict.shown {
+        let printed = verdict.text();
+        let is_abridged = shown.script.lines().count() > 400 && printed.contains("steps omitted");
+        assert!(printed.contains(&shown.script) || is_abridged, "{name}: {printed}");
+        assert!(printed.contains(shown.diagram.trim_end()) || printed.contains("saved drawing"), "{name}: {printed}");
+    }
 
     let shown = verdict.shown.as_ref();
     let known_bug = shown.map_or("no run", |shown| shown.same_as.map_or("no mutant", |version| version.mistake.name));
