@@ -14,13 +14,6 @@ use std::{
 
 use anyhow::{Context as _, bail};
 
-/// Returns the last [`MAX_SHOWN_LINES`] lines of `text`.
-pub(super) fn last_lines(text: &str) -> String {
-    let lines: Vec<&str> = text.lines().collect();
-    let first_shown = lines.len().saturating_sub(MAX_SHOWN_LINES);
-    lines[first_shown..].iter().map(|line| format!("{line}\n")).collect()
-}
-
 /// Waits for a child process to exit, or kills it and returns `None` after `timeout`. In either case, also kills the
 /// child's process group if it has one. Fails if `stop` is set.
 pub(super) fn wait_or_kill(
@@ -182,8 +175,6 @@ pub(super) const MAX_MEMORY_BYTES: u64 = 2 << 30;
 pub(super) const MAX_CPU_TIME: Duration = Duration::from_secs(120);
 /// How many times [`OutputCapture::finish`] polls for the end of the output.
 const MAX_OUTPUT_POLLS: u32 = 400;
-/// How many lines of a program's output are shown to the student.
-const MAX_SHOWN_LINES: usize = 20;
 /// How much output is retained when the buffer is trimmed, which happens when it exceeds twice this size.
 const RETAINED_OUTPUT_BYTES: usize = 4 << 20;
 const READ_BUFFER_BYTES: usize = 64 << 10;

@@ -4,24 +4,25 @@
 //! error instead, so that it doesn't cost the student any points.
 
 mod build;
+mod prints;
 
 use std::{
     env,
     hash::{BuildHasher as _, RandomState},
     io::Write as _,
     path::{Path, PathBuf},
-    process::Stdio,
+    process::{Command, Stdio},
     sync::{Arc, atomic::AtomicBool},
     time::Duration,
 };
 
 use anyhow::{Context as _, bail};
-use paxos_quick::output::on_stderr;
 
 pub(super) use self::build::build;
+use super::files::write_file;
 use super::limits::{
-    MAX_CPU_TIME, MAX_MEMORY_BYTES, OutputCapture, Termination, capture_output, last_lines, limited_command,
-    use_new_process_group, wait_or_kill,
+    MAX_CPU_TIME, MAX_MEMORY_BYTES, OutputCapture, Termination, capture_output, limited_command, use_new_process_group,
+    wait_or_kill,
 };
 
 /// A program that contains a student's code, and the settings for building and running it.
@@ -174,13 +175,54 @@ pub(super) fn build_and_run(program: &Program) -> anyhow::Result<Verdict> {
         Err(verdict) => return Ok(verdict),
     };
 
-    let ProgramKind::Stages { seed } = program.kind else { return run_grader(program, &executable, &[]) };
+    match program.kind {
+        ProgramKind::Stages { seed } => grade_project(program, &executable, seed),
+        _ => grade_rule(program, &executable),
+    }
+}
+
+/// Grades one of labs 1 to 12, and adds what the answer printed in the run or test case that the verdict reports.
+fn grade_rule(program: &Program, executable: &Path) -> anyhow::Result<Verdict> {
+    let mut run = run_grader(program, executable, &[])?;
+    let Verdict::Failed(mut failure) = run.verdict(program.kind)? else { return run.verdict(program.kind) };
+    if !prints::are_wanted(program) || run.termination != Termination::Exited {
+        return Ok(Verdict::Failed(failure));
+    }
+
+    if prints::needs_trace(&run.stderr) {
+        run = run_grader(program, executable, &["--trace"])?;
+        // A parallel search may have reached a different failing call first, so use the verdict that fits the trace.
+        match run.verdict(program.kind) {
+            Ok(Verdict::Failed(traced)) if run.termination == Termination::Exited => failure = traced,
+            _ => return Ok(Verdict::Failed(failure)),
+        }
+    }
+
+    prints::append(&mut failure.details, prints::last_section(&run.stderr));
+    Ok(Verdict::Failed(failure))
+}
+
+/// Grades lab 13, and adds what the nodes print in a replay of the failing run.
+fn grade_project(program: &Program, executable: &Path, seed: u64) -> anyhow::Result<Verdict> {
     // Each stage runs in its own process, so that whatever a node prints or corrupts in one stage can't affect the
     // verdict of another.
-    grade_stages(|stage, should_shrink| {
+    let mut verdict = grade_stages(|stage, should_shrink| {
         let run_length = if should_shrink { "short" } else { "whole" };
-        run_grader(program, &executable, &[&seed.to_string(), &stage.to_string(), run_length])
-    })
+        run_grader(program, executable, &[&seed.to_string(), &stage.to_string(), run_length])?.verdict(program.kind)
+    })?;
+
+    if let Verdict::Failed(failure) = &mut verdict
+        && !failure.playable_script.is_empty()
+        && prints::are_wanted(program)
+    {
+        let run_file = executable.with_extension("run");
+        write_file(&run_file, &failure.playable_script)?;
+
+        let mut replay = limited_command(executable, Some(REPLAY_CPU_TIME));
+        replay.arg(run_file).env("PAXOS_LAB_PRINT_TO_STDERR", "1");
+        prints::append(&mut failure.details, &run_and_capture(program, replay, REPLAY_TIMEOUT)?.stderr);
+    }
+    Ok(verdict)
 }
 
 /// Grades the five stages of lab 13 and returns the first failure, together with the results of all stages.
@@ -212,10 +254,33 @@ fn grade_stages(mut grade_stage: impl FnMut(usize, bool) -> anyhow::Result<Verdi
     Ok(Verdict::Failed(Box::new(Failure { stage_mistakes, ..*failure })))
 }
 
-/// Runs the compiled grader once and reads its verdict.
-fn run_grader(program: &Program, executable: &Path, arguments: &[&str]) -> anyhow::Result<Verdict> {
+/// The outcome of one execution of the grader.
+struct GraderRun {
+    /// The verdict that the grader printed, if any.
+    report: Option<Verdict>,
+    termination: Termination,
+    stderr: String,
+}
+
+impl GraderRun {
+    fn verdict(&self, kind: ProgramKind) -> anyhow::Result<Verdict> {
+        match &self.report {
+            Some(verdict) => Ok(verdict.clone()),
+            None => verdict_from_termination(self.termination, &self.stderr, kind),
+        }
+    }
+}
+
+/// Runs the compiled grader once and asks it for a report.
+fn run_grader(program: &Program, executable: &Path, arguments: &[&str]) -> anyhow::Result<GraderRun> {
     let mut command = limited_command(executable, Some(MAX_CPU_TIME));
-    command.arg("--report").args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    command.arg("--report").args(arguments);
+    run_and_capture(program, command, RUN_TIMEOUT)
+}
+
+/// Runs `command`, which starts the grader, and kills it after `timeout`.
+fn run_and_capture(program: &Program, mut command: Command, timeout: Duration) -> anyhow::Result<GraderRun> {
+    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
 
     // Remove the variables that could change the stack size or what a panic prints.
     let variables = env::vars_os().filter_map(|(name, _)| name.into_string().ok());
@@ -233,21 +298,10 @@ fn run_grader(program: &Program, executable: &Path, arguments: &[&str]) -> anyho
 
     let stdout = capture_output(child.stdout.take());
     let stderr = capture_output(child.stderr.take());
-    let status = wait_or_kill(&mut child, RUN_TIMEOUT, &program.stop)?;
+    let status = wait_or_kill(&mut child, timeout, &program.stop)?;
     let [stdout, stderr] = [&stdout, &stderr].map(OutputCapture::finish);
 
-    let student_output = stdout.split(&secret).next().unwrap_or_default();
-    let output_tail = [student_output, &stderr].map(last_lines).concat();
-    // Skip this in lab 13, where the last lines would come from a different run than the one in the verdict.
-    let is_project_stage = !arguments.is_empty();
-    if !program.is_submission && !output_tail.is_empty() && !is_project_stage {
-        on_stderr(format_args!("The last lines that your code printed:\n{output_tail}"));
-    }
-
-    if let Some(verdict) = parse_report(&stdout, &secret) {
-        return Ok(verdict);
-    }
-    verdict_from_termination(Termination::from_status(status), &stderr, program.kind)
+    Ok(GraderRun { report: parse_report(&stdout, &secret), termination: Termination::from_status(status), stderr })
 }
 
 /// Handles a grader that terminated without printing a verdict. Returns a failing verdict if the answer is to blame,
@@ -348,6 +402,10 @@ const NO_CARGO_ERROR: &str = "cannot start cargo, which the labs need (see https
 
 /// The wall-clock limit for one run of the grader. Exceeding this or a build timeout leaves the answer ungraded.
 const RUN_TIMEOUT: Duration = Duration::from_secs(600);
+/// The CPU time after which the replay of a lab 13 run is stopped, since the node may be in an endless loop.
+const REPLAY_CPU_TIME: Duration = Duration::from_secs(5);
+/// The wall-clock limit for that replay, for systems that can't limit CPU time.
+const REPLAY_TIMEOUT: Duration = Duration::from_secs(30);
 /// The limit for compiling a submission, whose dependencies have already been built.
 const SUBMISSION_BUILD_TIMEOUT: Duration = Duration::from_secs(300);
 /// The limit for any other build, which may include all the dependencies.

@@ -12,7 +12,7 @@ use std::{
     hash::{DefaultHasher, Hash, Hasher as _},
     mem,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc, Mutex,
         atomic::{AtomicBool, Ordering::Relaxed},
     },
     thread,
@@ -20,7 +20,7 @@ use std::{
 
 use paxos_process::NodeSet;
 
-use crate::{scenario::Scenario, types::Vote};
+use crate::{lock::lock, prints, scenario::Scenario, types::Vote};
 
 thread_local! {
     /// The recording of the current run. `None` during a search, which doesn't need one.
@@ -44,11 +44,6 @@ impl CurrentCase {
     pub(crate) fn description(&self) -> String {
         lock(&self.0).clone()
     }
-}
-
-/// Locks `mutex`, even if a panicking rule has poisoned it.
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Whether a rule has been called since the last poll, which shows that the earlier calls have returned.
@@ -226,6 +221,7 @@ pub(crate) static PANIC_CONTEXT: Mutex<Option<String>> = Mutex::new(None);
 /// Signals that the grader is about to call a rule. Many threads do this, so the flag is written only if it isn't set
 /// already.
 pub(crate) fn note_rule_call() {
+    prints::on_call();
     if !RULE_WAS_CALLED.load(Relaxed) {
         RULE_WAS_CALLED.store(true, Relaxed);
     }
@@ -239,7 +235,9 @@ pub(crate) fn poll_rule_activity() -> bool {
 /// Sets the description of the test case that this thread is about to run.
 pub(crate) fn set_current_case(describe: impl FnOnce() -> String) {
     note_rule_call();
-    CURRENT_CASE.with(|case| *lock(&case.0) = describe());
+    let description = describe();
+    prints::on_case(&description);
+    CURRENT_CASE.with(|case| *lock(&case.0) = description);
 }
 
 /// The results of running a rule on all the test cases of its lab.
@@ -278,7 +276,7 @@ impl CaseResults {
 
         let had_fault = self.first_fault.is_some();
         let was_nondeterministic = self.is_nondeterministic;
-        self.is_nondeterministic |= outcome != call_rule();
+        self.is_nondeterministic |= outcome != prints::muted(&call_rule);
 
         if self.scenarios.len() < Self::MAX_CASES_WITH_SCENARIOS
             && let Some((fault, _)) = find_faults(&outcome).into_iter().next()

@@ -14,6 +14,7 @@ use crate::suite::{Failure, run_suite};
 use crate::{
     Lab, Rules, Shown, Version,
     diagnostics::{CaseResults, Fault, find_root_cause, record_faults, shorten_to_rows},
+    prints,
     progress::find_stuck_run,
     render::script_text,
     scenario::{Ending, Scenario},
@@ -91,7 +92,10 @@ pub fn judge(lab: &Lab, rules: &'static Rules, max_states: usize) -> Verdict {
 
     let consequence = match &rendered_run {
         Some(shown) => shown.consequence.clone(),
-        None => format!("{} {NO_RUN_MESSAGE}", describe_trigger(&results.failing_input)),
+        None => {
+            prints::show_case(&results.failing_input, || _ = lab.run_cases(rules));
+            format!("{} {NO_RUN_MESSAGE}", describe_trigger(&results.failing_input))
+        }
     };
 
     let equivalent_version = rendered_run.as_ref().filter(|shown| shown.is_equal).and_then(|shown| shown.same_as);
@@ -118,6 +122,7 @@ fn judge_nondeterministic(lab: &Lab, rules: &'static Rules, results: CaseResults
         return Verdict { mistake, consequence, shown, ..verdict };
     }
 
+    prints::show_case(&results.failing_input, || _ = lab.run_cases(rules));
     let mistake = match results.first_fault {
         Some(Fault { text, .. }) => text,
         None => "your function gave two different results for the same input".to_owned(),

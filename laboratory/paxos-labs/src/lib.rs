@@ -22,8 +22,8 @@
 //!    into a run.
 //! 6. `diagnostics.rs` identifies the mistake that explains a run. `render.rs` formats the run for the student and for
 //!    the `paxos play` page, and `screen.rs` lays out the verdict.
-//! 7. `student.rs` is the program that the student runs. `panics.rs` handles a rule that panics, and `page.rs` shows
-//!    the rule in the browser.
+//! 7. `student.rs` is the program that the student runs. `panics.rs` handles a rule that panics, `prints.rs` selects
+//!    its debugging output, and `page.rs` shows the rule in the browser.
 //!
 //! In lab 6 the student writes tests instead of a rule, and `catch.rs` grades them. `log.rs` grades labs 7 to 12, in
 //! which the student writes the rules of a replicated log.
@@ -47,6 +47,7 @@ mod diagnostics;
 mod judge;
 mod lab;
 mod large_cases;
+mod lock;
 #[cfg(feature = "log")]
 mod log;
 mod node;
@@ -54,6 +55,7 @@ mod node_cases;
 #[cfg(feature = "page")]
 mod page;
 mod panics;
+mod prints;
 mod progress;
 mod render;
 mod roles;
@@ -71,6 +73,8 @@ pub use judge::{Verdict, judge};
 pub use lab::{LABS, Lab, Version};
 #[cfg(feature = "log")]
 pub use log::judge_log;
+#[doc(hidden)]
+pub use prints::capture_print;
 pub use render::Shown;
 pub use rules::Rules;
 #[cfg(feature = "log")]

@@ -9,6 +9,7 @@ use crate::{
     config::{Constant, NodeConfig, Options},
     decide::{Effects, Event, Message, Outcome, Output, Parts, Record, Request, Timer, describe_event, find_faults},
     diagnostics::{PanicGuard, check_outcome, is_recording, note_rule_call, take_role_calls, without_recording},
+    prints,
     roles::{Acceptor, Learner, Proposer},
 };
 
@@ -68,6 +69,7 @@ impl Process for Node {
     fn step(&mut self, event: Event, out: &mut Effects) {
         note_rule_call();
         let id = self.id;
+        prints::on_step(|| describe_event(id, &event));
         let event_copy = event.clone();
         let _panic_guard = PanicGuard(move || describe_event(id, &event_copy));
 
@@ -81,6 +83,7 @@ impl Process for Node {
 
     fn replay(&mut self, record: Record) {
         note_rule_call();
+        prints::on_step(|| format!("the grader replayed `{record}` from {}'s disk", self.id));
         if !is_recording() {
             return (self.rules.0.replay)(&mut self.parts, record);
         }

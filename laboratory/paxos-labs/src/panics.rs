@@ -4,8 +4,9 @@ use std::{panic, sync::Mutex};
 
 use crate::{
     Verdict,
-    diagnostics::{CurrentCase, PANIC_CONTEXT, lock},
+    diagnostics::{CurrentCase, PANIC_CONTEXT},
     judge::describe_trigger,
+    lock::lock,
 };
 
 /// Installs a panic hook that prints nothing and saves the first panic's message for [`panic_verdict`].

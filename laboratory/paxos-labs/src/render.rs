@@ -15,6 +15,7 @@ use crate::{
     decide::Message,
     diagnostics::{self, Fault, format_vote, join_or},
     node::Node,
+    prints,
     search::{ClusterSpec, without_header},
 };
 
@@ -61,7 +62,7 @@ impl Shown {
     ) -> Self {
         let header = Header { expect: invariant, ..cluster.header() };
         let script = Script::parse(&script_text(&header, "", commands)).expect("the written script can be read");
-        let (replayed, rendered) = replay_and_draw(&script, cluster.world(rules));
+        let (replayed, rendered) = prints::show_run(|| replay_and_draw(&script, cluster.world(rules)));
 
         let fault =
             root_cause.unwrap_or_else(|| Fault { text: "your code fails in this run".to_owned(), ..Fault::default() });

@@ -7,7 +7,7 @@ use paxos_check::{Limits, Report, Verdict, check};
 use paxos_process::{NodeId, NodeSet};
 use paxos_sim::{Bounds, ChoiceOf, Disk, Header, Invariant, Loopback, Script, World, write_path};
 
-use crate::{Rules, config::Options, decide::Request, node::Node};
+use crate::{Rules, config::Options, decide::Request, node::Node, prints};
 
 /// A small cluster, with limits on what can happen in it. `laboratory/paxos-mutants` searches the same clusters.
 #[derive(Clone, Copy, Debug)]
@@ -114,8 +114,8 @@ pub(crate) fn find_counterexample(
     max_states: usize,
 ) -> (Option<Counterexample>, usize) {
     let limits = Limits::default();
-    // Each thread reserves address space, which `paxos lab` limits.
-    let threads = limits.threads.min(MAX_THREADS);
+    // Each thread reserves address space, which `paxos lab` limits. Several threads would also mix up a trace.
+    let threads = if prints::is_tracing() { NonZero::<usize>::MIN } else { limits.threads.min(MAX_THREADS) };
     let limits =
         Limits { invariants: invariants.to_vec(), states: max_states, depth: cluster.max_depth, threads, ..limits };
 

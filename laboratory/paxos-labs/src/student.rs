@@ -16,6 +16,7 @@ use crate::{
     diagnostics::{self, CurrentCase},
     judge, judge_tests,
     panics::{install_panic_hook, panic_verdict, unfinished_call_verdict},
+    prints::{self, Mode},
 };
 
 /// Grades `rules`, which contain a student's rule for the lab called `name`, and prints the verdict.
@@ -72,12 +73,18 @@ fn print_verdict(grade: impl FnOnce() -> Verdict + Send + 'static) -> ExitCode {
         return ExitCode::from(IO_ERROR_EXIT_CODE);
     }
 
+    if is_report {
+        prints::enable(if env::args().any(|argument| argument == "--trace") { Mode::Trace } else { Mode::Verdict });
+    }
+
     install_panic_hook();
     let (case_sender, case_receiver) = mpsc::channel();
     let (verdict_sender, verdict_receiver) = mpsc::channel();
     thread::spawn(move || {
         _ = case_sender.send(CurrentCase::of_this_thread());
-        _ = verdict_sender.send(grade()); // a panic closes the channel without a verdict
+        let verdict = grade(); // a panic closes the channel without a verdict
+        prints::end_section();
+        _ = verdict_sender.send(verdict);
     });
 
     let current_case = case_receiver.recv().unwrap_or_default();

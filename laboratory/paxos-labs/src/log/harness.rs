@@ -11,8 +11,10 @@ use paxos_messages::Ballot;
 use paxos_process::NodeId;
 
 use crate::{
-    diagnostics::{lock, note_rule_call, set_current_case},
+    diagnostics::{note_rule_call, set_current_case},
     large_cases::{self, ballot},
+    lock::lock,
+    prints,
 };
 
 /// Everything that the grader needs to know about one lab.
@@ -86,7 +88,7 @@ impl MistakeLog {
         note_rule_call();
         let Some(mistakes) = &self.mistakes else { return };
 
-        if let Some((impact, text)) = find_mistake() {
+        if let Some((impact, text)) = prints::muted(find_mistake) {
             lock(mistakes).push(Mistake { text: format!("{} {text}", self.node), impact });
         }
     }

@@ -16,6 +16,7 @@ use super::{
 use crate::{
     Shown, Verdict,
     judge::{NONDETERMINISM_MESSAGE, append_diagnosis, describe_trigger},
+    prints,
     search::without_header,
 };
 
@@ -35,6 +36,7 @@ pub fn judge_log(name: &str, rules: &Rules) -> Verdict {
     if let Some((case, mistake)) = cases.failed.first()
         && Cases::run_all(lab, rules).failed != cases.failed
     {
+        prints::show_case(case, || _ = Cases::run_all(lab, rules));
         let consequence = if let Impact::Harmful(harm) = &mistake.impact { harm } else { NONDETERMINISM_MESSAGE };
         return Verdict::without_run(&mistake.text, &format!("{} {consequence}", describe_trigger(case)));
     }
@@ -58,6 +60,10 @@ pub fn judge_log(name: &str, rules: &Rules) -> Verdict {
 
     let Some((playback, harm)) = playback.as_ref().and_then(|playback| Some((playback, playback.harm.as_ref()?)))
     else {
+        if let Some((case, _)) = cases.failed.first() {
+            prints::show_case(case, || _ = Cases::run_all(lab, rules));
+        }
+
         let trigger = cases.failed.first().map(|(trigger, _)| describe_trigger(trigger) + " ").unwrap_or_default();
         let verdict = search
             .first_mistake
@@ -114,7 +120,7 @@ fn render_run(
     let voters = SlotVoters::of(&fresh_world(rules));
     let is_log = true;
     let mut drawing = SpaceTime::with_voters(playback.header.quorums.members(), voters, is_log);
-    let replayed = script.replay(fresh_world(rules), &mut drawing).ok()?;
+    let replayed = prints::show_run(|| script.replay(fresh_world(rules), &mut drawing)).ok()?;
     if let Some(invariant) = harm.invariant {
         drawing.violates(invariant.name());
     }

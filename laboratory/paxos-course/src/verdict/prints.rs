@@ -1,0 +1,45 @@
+//! Adds a student's debugging output to a verdict. In labs 1 to 12, the grader marks the relevant *section* of its
+//! stderr, as `prints.rs` in `paxos-labs` explains.
+
+use std::fs;
+
+use super::{ANSWER_COPY_PATH, Program};
+
+/// Whether the answer may print something that should be shown. Collecting the output can take a second run.
+pub(super) fn are_wanted(program: &Program) -> bool {
+    let may_print = |source: String| source.contains("print") || source.contains("dbg");
+    !program.is_submission && fs::read_to_string(program.package_dir.join(ANSWER_COPY_PATH)).is_ok_and(may_print)
+}
+
+/// Whether the grader stopped in a call that never returned, before it could select any output.
+pub(super) fn needs_trace(stderr: &str) -> bool {
+    !stderr.contains(SECTION_END)
+}
+
+/// Returns the last section, which has no end if a call never returned. A huge section may have lost its start, because
+/// only the most recent output is captured.
+pub(super) fn last_section(stderr: &str) -> &str {
+    let section = stderr.rsplit(SECTION_START).next().unwrap_or_default();
+    section.split(SECTION_END).next().unwrap_or_default()
+}
+
+/// Appends `output` to a verdict's `details`, leaving out its middle if it is very long.
+pub(super) fn append(details: &mut String, output: &str) {
+    let mut lines: Vec<&str> = output.trim_end().lines().collect();
+    if lines.is_empty() {
+        return;
+    }
+
+    let omitted = FIRST_LINES..lines.len().saturating_sub(LAST_LINES);
+    let note = format!("… {} lines omitted (print less to see them) …", omitted.len());
+    if omitted.len() > 1 {
+        lines.splice(omitted, [note.as_str()]);
+    }
+    *details = format!("{}\n\nWhat your code printed when this happened:\n{}\n", details.trim_end(), lines.join("\n"));
+}
+
+const FIRST_LINES: usize = 50;
+const LAST_LINES: usize = 100;
+// `paxos-labs` writes the same two characters.
+const SECTION_START: char = '\u{1c}';
+const SECTION_END: char = '\u{1d}';
