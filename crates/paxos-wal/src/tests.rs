@@ -108,13 +108,13 @@ fn a_log_opens_even_if_it_cannot_be_copied() {
     drop(wal);
 
     let log_path = dir.path().join("wal");
-    let intact_log = std::fs::read(&log_path).unwrap();
-    std::fs::create_dir(dir.path().join("wal.new")).unwrap();
+    let intact_log = fs::read(&log_path).unwrap();
+    fs::create_dir(dir.path().join("wal.new")).unwrap();
 
     for torn_tail in [&b""[..], b"half a header"] {
-        std::fs::write(&log_path, [&intact_log, torn_tail].concat()).unwrap();
+        fs::write(&log_path, [&intact_log, torn_tail].concat()).unwrap();
         assert_eq!(Wal::open(dir.path()).unwrap().1.records, [&b"synced"[..], b"not synced"]);
-        assert_eq!(std::fs::read(&log_path).unwrap(), intact_log, "in its place, without the torn end");
+        assert_eq!(fs::read(&log_path).unwrap(), intact_log, "in its place, without the torn end");
     }
 }
 
