@@ -1,15 +1,15 @@
-//! `cargo xtask page`: type-checks and lints the `paxos play` page, and tests it in a browser. The browser tests also
-//! cover the essay "Invent Paxos", and the book when it is served from a subdirectory of a site.
+//! `cargo xtask page`: checks the types, lints and formatting of the `paxos play` page, and tests it in a browser. The
+//! checks also cover the essay "Invent Paxos", and the book when it is served from a subdirectory of a site.
 //!
-//! The page is plain JavaScript and has no build step. This command installs TypeScript and ESLint into `target/tools`.
-//! Node and Chromium must be on the `PATH`.
+//! The page is plain JavaScript and has no build step. This command installs TypeScript, ESLint and Prettier into
+//! `target/tools`. Node and Chromium must be on the `PATH`.
 
 use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context as _, Result, ensure};
 
-use crate::{book, ci::cargo, combine_results, execute};
+use crate::{book, ci::cargo, combine_results, execute, with_help};
 
 pub(crate) fn run(root: &Path) -> Result<()> {
     for (program, package) in [("node", "nodejs"), ("npm", "npm"), ("chromium", "chromium")] {
@@ -20,23 +20,33 @@ pub(crate) fn run(root: &Path) -> Result<()> {
     let tools_dir = root.join("target/tools/page");
     std::fs::create_dir_all(&tools_dir).context("cannot create target/tools/page")?;
     let mut npm = Command::new("npm");
-    npm.args(["install", "--silent", "--no-audit", "--no-fund", TYPESCRIPT_PACKAGE, ESLINT_PACKAGE, "--prefix"]);
-    execute(npm.arg(&tools_dir))?;
+    npm.args(["install", "--silent", "--no-audit", "--no-fund", TYPESCRIPT_PACKAGE, ESLINT_PACKAGE, PRETTIER_PACKAGE]);
+    execute(npm.arg("--prefix").arg(&tools_dir))?;
 
     let play_dir = root.join("laboratory/paxos-play");
     let tool_command = |name: &str| Command::new(tools_dir.join("node_modules/.bin").join(name));
     let type_check_result = execute(tool_command("tsc").args(["--project", "tsconfig.json"]).current_dir(&play_dir));
 
-    let lint_dirs =
-        ["laboratory/paxos-play/page", "laboratory/paxos-play/tests", "laboratory/paxos-figures/essay", "docs/theme"];
     let config = ["--config", "laboratory/paxos-play/eslint.config.mjs"];
-    let lint_result = execute(tool_command("eslint").args(config).args(lint_dirs).current_dir(root));
+    let lint_result = execute(tool_command("eslint").args(config).args(SCRIPT_DIRS).current_dir(root));
+    let format_result = check_formatting(tool_command("prettier").current_dir(root));
 
     let book_result = book::build(root);
     let bundled_page = book_result.as_ref().ok().and_then(Option::as_deref);
     let browser_result = test_in_browser(root, &play_dir, bundled_page);
 
-    combine_results([type_check_result, lint_result, book_result.map(drop), browser_result])
+    combine_results([type_check_result, lint_result, format_result, book_result.map(drop), browser_result])
+}
+
+/// Checks that `prettier` would leave every script unchanged. If not, the error gives the command that formats them.
+fn check_formatting(prettier: &mut Command) -> Result<()> {
+    let pattern = format!("{{{}}}/**/*.{{js,mjs}}", SCRIPT_DIRS.join(","));
+
+    execute(prettier.args(["--config", PRETTIER_CONFIG, "--check", &pattern])).map_err(|error| {
+        let program = prettier.get_program().display();
+        let help = format!("format the scripts with `{program} --config {PRETTIER_CONFIG} --write '{pattern}'`");
+        with_help(&error, &help)
+    })
 }
 
 /// Runs the browser tests in `play_dir`. `bundled_page` is the book's single-file version of the page, if it was built.
@@ -59,5 +69,12 @@ fn test_in_browser(root: &Path, play_dir: &Path, bundled_page: Option<&Path>) ->
     execute(&mut node).context("the browser tests failed (see their output above)")
 }
 
+/// The directories whose scripts ESLint and Prettier check.
+const SCRIPT_DIRS: [&str; 4] =
+    ["laboratory/paxos-play/page", "laboratory/paxos-play/tests", "laboratory/paxos-figures/essay", "docs/theme"];
+
+const PRETTIER_CONFIG: &str = "laboratory/paxos-play/.prettierrc.json";
+
 const TYPESCRIPT_PACKAGE: &str = "typescript@5.9.3";
 const ESLINT_PACKAGE: &str = "eslint@9.39.1";
+const PRETTIER_PACKAGE: &str = "prettier@3.6.2";
