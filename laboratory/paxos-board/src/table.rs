@@ -37,7 +37,7 @@ pub(crate) fn build_table(
 
     let membership = voters.configuration().zip(first_unchosen);
 
-    // A log also shows its holes.
+    // A log also shows the slots that no node has used.
     if kind.keeps_log() {
         slots = log_slots(slots.last().copied(), rows, membership.and_then(|(config, _)| config.switch()));
     } else if !kind.has_slots() {
@@ -77,7 +77,7 @@ fn log_slots(last_used: Option<Slot>, rows: &[Row<'_>], switch_slot: Option<Slot
 }
 
 impl Row<'_> {
-    /// Returns the values in the node's `Learned` records. These include values beyond a hole in the log, and remain
+    /// Returns the values in the node's `Learned` records. These include values beyond a gap in its log, and remain
     /// available while the node is down.
     fn recorded_values(&self, kind: &Kind) -> BTreeMap<Slot, &str> {
         let records = self.history.disk.iter().filter(|_| kind.keeps_log());

@@ -119,7 +119,7 @@ pub struct Column {
     pub cells: Vec<Cell>,
 }
 
-/// One node's state in one slot. The default value represents a hole or an unused slot.
+/// One node's state in one slot. The default value represents a gap in its log or an unused slot.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Cell {
     /// The node's last vote. Some protocols discard it once the slot is learned.

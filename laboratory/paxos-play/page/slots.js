@@ -1,5 +1,5 @@
 // The table of slots: a row for each node, and a column for each slot. As in the figures of the book, a vote is tinted, a vote
-// for a chosen value also has a thick border, and a learned value is filled. A hole is empty.
+// for a chosen value also has a thick border, and a learned value is filled. A gap is empty.
 
 import { el, fill, get } from "./dom.js";
 
@@ -36,10 +36,10 @@ const short = (value) =>
 /** @param {Cell} cell */
 const isUsed = (cell) => cell.vote !== null || cell.learned !== null || cell.is_in_snapshot;
 
-/** @param {Cell} cell @param {boolean} isHole @param {boolean} isUp @param {boolean} hasRivals @param {string[]} chosen */
+/** @param {Cell} cell @param {boolean} isGap @param {boolean} isUp @param {boolean} hasRivals @param {string[]} chosen */
 function cell(
   { vote, learned, is_delivered: isDelivered, is_in_snapshot: isInSnapshot },
-  isHole,
+  isGap,
   isUp,
   hasRivals,
   chosen,
@@ -75,7 +75,7 @@ function cell(
       vote.value,
       vote.ballot,
     );
-  return isHole ? box("hole", "a hole") : box("", "empty");
+  return isGap ? box("gap", "a gap") : box("", "empty");
 }
 
 /** The voters of the slots. Slots with the same voters share a cell. @param {Column[]} columns */
@@ -190,7 +190,7 @@ export function slots(view, isAnswered) {
     known && key("vote chosen", "chosen"),
     key("learned", isRaft ? "known to be committed" : "learned"),
     parent.querySelector(".unsafe") && key("vote unsafe", "not on disk yet"),
-    parent.querySelector(".hole") && key("hole", "hole at this node"),
+    parent.querySelector(".gap") && key("gap", "gap in this node's log"),
     parent.querySelector(".open") && el("span", { class: "open" }, "? voters can still change"),
     parent.querySelector(".clash") && el("b", { class: "bad" }, "✗ two values in one slot"),
     parent.querySelector(".harm") && el("b", { class: "bad" }, "✗ text doesn't match the log"),

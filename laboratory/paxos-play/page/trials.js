@@ -73,7 +73,7 @@ const TOO_SHORT = {
   topic: "Failure detection",
   page: "fail-over",
   goal: "The leader n1 has just crashed. Set the minimum timeout below one round trip, such as 100 ms with a 60 ms delay, then predict.",
-  hint: "A candidate waits one round trip for the replies to its probe, and another for the promises. What does it do if its timer expires first?",
+  hint: "A node waits one round trip for the replies to its probe. As a candidate, it then waits another for the promises. What does it do if its timer expires first?",
   script: CRASHED,
   needs: "",
   speed: "300",

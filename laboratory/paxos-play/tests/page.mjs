@@ -779,7 +779,7 @@ for (const [width, height] of [
 }
 
 testPage(
-  "envelopes are lost and delivered in the picture, and the table shows the hole",
+  "envelopes are lost and delivered in the picture, and the table shows the gap",
   hash(`${log("small")}request n1 propose a\nrequest n1 propose b\n`, 4),
   async (page) => {
     assert.deepEqual(await page.value(names("#selected button")), []);
@@ -790,7 +790,7 @@ testPage(
     await page.click("Envelope from n1 to n2: Accept b1.1 s1 b");
     await page.until(isAt(6));
     assert.deepEqual(await page.value(names("#slots tr:nth-child(2) .cell")), [
-      "a hole",
+      "a gap",
       "voted for b in b1.1",
       "empty",
       "empty",
@@ -1404,6 +1404,35 @@ test("browsers keep finished lessons under these names, so a lesson with a new t
       "Two sides, two leaders",
     ],
   );
+});
+
+testPage("a chosen slot that one node has missed is a gap, not a hole", "#lesson-11", async (page) => {
+  await page.until(isIn("Fill the log"));
+
+  assert.equal((await page.value(names("#slots tr:nth-child(3) .cell")))[0], "a gap");
+  assert.match(await page.value(`document.getElementById("legend").textContent`), /gap in this node's log/);
+  assert.doesNotMatch(await page.value(`document.getElementById("log").innerHTML`), /\bhole\b/);
+});
+
+test("the page uses the glossary's definitions", () => {
+  const html = readFileSync("page/index.html", "utf8");
+  const glossary = readFileSync("../../docs/src/glossary.md", "utf8").replaceAll("*", "");
+  const definitionOf = (term) => new RegExp(`<dt>${term}</dt><dd>(.*)</dd>`, "i").exec(html)?.[1] ?? "";
+
+  for (const term of "acceptor candidate gap heartbeat hole leader learner no-op quorum takeover voter".split(" ")) {
+    const [, firstSentence] = new RegExp(`^\\| \\[?${term}\\b[^|]*\\| ([^.]*\\.)`, "m").exec(glossary);
+    assert.ok(definitionOf(term).startsWith(firstSentence), `${term}: ${firstSentence}`);
+  }
+
+  assert.match(definitionOf("proposer"), /^The role/);
+  assert.match(definitionOf("promised"), /^The acceptor.*highest-ballot vote/);
+  assert.match(definitionOf("accepted"), /^The acceptor/);
+  assert.match(definitionOf("chosen"), /^A quorum of acceptors.*committed/);
+  assert.match(definitionOf("learner"), /non-voting member/);
+  assert.match(definitionOf("deliver"), /message.*application/);
+  assert.match(LESSONS[16].hint, /^A node waits.*probe\. As a candidate.*promises/);
+  assert.doesNotMatch(glossary, /no-ops in the gaps/, "a value may be chosen in a gap");
+  assert.match(glossary, /examples\/README\.md[^]*`learned s0`/);
 });
 
 test("saved links keep their format", () => {
