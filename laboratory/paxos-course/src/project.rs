@@ -56,7 +56,7 @@ pub(super) fn report_failure(folder: &LabFolder, failure: &Failure) -> anyhow::R
         if drawing.exists() {
             say(format_args!("Drawing:       {}", drawing.display()));
         }
-        say(format_args!("Full run:      {command} replay"));
+        say(format_args!("Full run:      {command} replay   (every event, each followed by what your code prints)"));
     }
     say(format_args!("Hint:          {command} hint {}", lab.name));
     Ok(())

@@ -115,6 +115,11 @@ fn judge_nondeterministic(lab: &Lab, rules: &'static Rules, results: CaseResults
     };
     if let Some(version) = lab.wrong.iter().find(has_same_bug) {
         let verdict = judge(lab, &version.rules, max_states);
+        // The run above uses the known version, so get the student's output from a replay that fails in the same way.
+        _ = (0..MAX_REPLAY_ATTEMPTS).flat_map(|_| lab.clusters).find_map(|cluster| {
+            prints::show_run(|| replay_stored_run(*cluster, rules, version.mistake.script, lab.target_invariant))
+        });
+
         let shown = verdict.shown.map(|shown| Shown { is_equal: false, ..shown });
         // `verdict.mistake` may include a diagnosis of the known version, which needn't be true of this rule.
         let mistake = shown.as_ref().map(|shown| shown.fault.text.clone());

@@ -133,7 +133,7 @@ static IS_IN_CASE: AtomicBool = AtomicBool::new(false);
 static REPORTED_CASE: Mutex<Option<String>> = Mutex::new(None);
 static STEP_HEADING: Mutex<String> = Mutex::new(String::new());
 
-/// The limit for one section, which an endless loop would otherwise fill without end.
+/// Limits the output of an endless loop.
 const MAX_PRINTS: usize = 10_000;
 // `paxos-course` looks for the same two characters.
 const SECTION_START: char = '\u{1c}';

@@ -58,8 +58,8 @@ fn describe_known_bug(shown: &Shown) -> Option<String> {
     Some(format!("\n\n{opening} {}: {broken_rule}.{explanation}", mistake.name))
 }
 
-/// Keeps the last steps of `script`, its crashes and violations, and every step that mentions a ballot or a slot from
-/// the `verdict`. A step is a command with its indented effects.
+/// Keeps the last steps of `script`, its crashes and violations, and every step that mentions a ballot, slot, read
+/// or command from the `verdict`. A step is a command with its indented effects.
 fn abridge(script: &str, verdict: &str) -> String {
     let mut steps = Vec::<String>::new();
     for line in script.lines() {
@@ -70,7 +70,9 @@ fn abridge(script: &str, verdict: &str) -> String {
     }
 
     let mut keywords = vec!["crash", "restart", "violates"];
-    keywords.extend(words(verdict).filter(|word| is_ballot_or_slot(word)));
+    keywords.extend(words(verdict).filter(|word| is_ballot_slot_or_number(word)));
+    let quoted_commands = verdict.split('`').skip(1).step_by(2);
+    keywords.extend(quoted_commands.flat_map(words));
 
     let mut kept = Vec::new();
     let mut omitted_count = 0;
@@ -96,9 +98,9 @@ fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split_whitespace().map(|word| word.trim_matches(|c: char| !c.is_alphanumeric()))
 }
 
-/// Whether `word` looks like `b1.2` or `s0`.
-fn is_ballot_or_slot(word: &str) -> bool {
-    word.strip_prefix(['b', 's']).is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit()))
+/// Whether `word` looks like `b1.2`, `s0` or `7`.
+fn is_ballot_slot_or_number(word: &str) -> bool {
+    word.trim_start_matches(['b', 's']).starts_with(|c: char| c.is_ascii_digit())
 }
 
 #[cfg(test)]

@@ -39,6 +39,10 @@ pub fn main(design: Design) -> ExitCode {
 /// Replays the run saved in `file` and returns whether it passes.
 fn replay(judge: &Judge, file: &str) -> Result<bool, String> {
     let saved = fs::read_to_string(file).map_err(|error| error.to_string())?;
+    if env::var_os("PAXOS_LAB_PRINT_TO_STDERR").is_some() {
+        // `paxos lab check` shows stderr as the node's own output, and its verdict already describes any panic.
+        Watchdog::install_panic_hook();
+    }
     let failure = judge.repeat(&saved, |line| println!("{line}"))?;
 
     match &failure {

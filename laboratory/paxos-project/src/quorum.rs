@@ -38,6 +38,17 @@ impl Trace {
         lines
     }
 
+    /// Returns the elections between two conflicting deliveries, with their quorums and each leader's first proposals.
+    /// Any of these leaders may have lost the earlier command, in which case the later ones act correctly.
+    pub(crate) fn takeovers_between(&self, earlier: usize, later: usize) -> Vec<usize> {
+        let mut lines = Vec::new();
+        for election in (earlier..later).filter(|line| self.lines[*line].event.is_election()) {
+            lines.extend(self.decision_with_quorum(election));
+            lines.extend(self.proposals_after(election, later));
+        }
+        lines
+    }
+
     /// Returns the lines of a decision, of the messages in its quorum, and of the requests that these reply to.
     fn decision_with_quorum(&self, decision: usize) -> Vec<usize> {
         let mut lines = vec![decision];
@@ -133,10 +144,15 @@ impl Trace {
     /// that it took over.
     pub(crate) fn first_proposals(&self, delivery: usize) -> Vec<usize> {
         let election = self.last_line_of(self.lines[delivery].node, delivery, TraceEvent::is_election);
-        let Some(trigger) = election.and_then(|election| self.lines[election].cause) else { return Vec::new() };
+        election.map(|election| self.proposals_after(election, delivery)).unwrap_or_default()
+    }
+
+    /// Returns the first arrivals, before line `end`, of the messages that a leader sent when it won `election`.
+    fn proposals_after(&self, election: usize, end: usize) -> Vec<usize> {
+        let Some(trigger) = self.lines[election].cause else { return Vec::new() };
 
         let is_proposal = |line: &usize| self.lines[*line].cause == Some(trigger) && self.arrival(*line).is_some();
-        (trigger..delivery).filter(is_proposal).take(2).collect()
+        (trigger..end).filter(is_proposal).take(2).collect()
     }
 
     /// Returns the last message that brought the delivered command to the delivering node.

@@ -142,7 +142,7 @@ impl Trace {
         let gap_between = |start, end| gap_marker((start..end).filter(|position| !included.contains(position)).count());
         for (position, nodes) in rows {
             let row = gap_between(previous, position) + &self.format_line(position, nodes);
-            text += &truncate(&row, MAX_ROW_CHARS);
+            text += &omit_middle(&row);
             text += "\n";
             previous = position;
         }
@@ -165,10 +165,15 @@ impl Trace {
         last_line.into_iter().chain(failure.expectation_line).collect()
     }
 
-    /// Returns the conflicting deliveries and their quorums. A summary never omits any of these lines.
+    /// Returns the conflicting deliveries, their quorums and the takeovers between them. A summary never omits any of
+    /// these lines.
     pub(crate) fn decisive_lines(&self, failure: &Failure) -> Vec<usize> {
         let deliveries = self.conflicting_deliveries(failure);
-        distinct(deliveries.into_iter().flat_map(|delivery| self.supporting_lines(delivery)))
+        let mut lines: Vec<usize> = deliveries.iter().flat_map(|delivery| self.supporting_lines(*delivery)).collect();
+        if let [later, earlier] = deliveries[..] {
+            lines.extend(self.takeovers_between(earlier, later));
+        }
+        distinct(lines)
     }
 
     /// Returns the positions of the lines that may explain the failure, most important first and without duplicates.
@@ -463,11 +468,23 @@ pub(crate) fn truncate(text: &str, width: usize) -> String {
     if text.chars().count() <= width { text.to_owned() } else { text.chars().take(width - 1).chain(['…']).collect() }
 }
 
+/// Shortens a very long row. It keeps both ends, because a list of votes or entries often goes wrong at its end.
+fn omit_middle(row: &str) -> String {
+    let chars: Vec<char> = row.chars().collect();
+    if chars.len() <= MAX_ROW_CHARS {
+        return row.to_owned();
+    }
+
+    let head = String::from_iter(&chars[..MAX_ROW_CHARS / 3]);
+    let tail = String::from_iter(&chars[chars.len() - MAX_ROW_CHARS / 3..]);
+    format!("{head} … (`lab replay` shows the rest) … {tail}")
+}
+
 /// The number of rows in a summary, unless its quorums need more.
 const SUMMARY_ROWS: usize = 20;
 const MAX_FAULT_ROWS: usize = SUMMARY_ROWS - 4;
 const MAX_LOSS_ROWS: usize = 3;
-const MAX_ROW_CHARS: usize = 120;
+const MAX_ROW_CHARS: usize = 480;
 const MAX_SAVED_LINE_CHARS: usize = 400;
 /// The number of rows that a summary may have in addition to its quorums.
 const MAX_EXTRA_ROWS: usize = 12;

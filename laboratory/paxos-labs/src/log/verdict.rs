@@ -1,8 +1,8 @@
 //! Grades an answer to one of labs 7 to 12, and writes the verdict that the student sees. It runs the lab's test cases,
 //! searches for a run in which the answer harms a client, and compares the mistake with the known bugs.
 
-use paxos_lab_log::{Rules, WRONG, Wrong};
-use paxos_sim::{Header, Script, SlotVoters, write_path};
+use paxos_lab_log::{Node, Rules, WRONG, Wrong};
+use paxos_sim::{Happening, Header, Packet, Script, SlotVoters, Watch as _, write_path};
 use paxos_trace::SpaceTime;
 
 use super::{
@@ -120,7 +120,11 @@ fn render_run(
     let voters = SlotVoters::of(&fresh_world(rules));
     let is_log = true;
     let mut drawing = SpaceTime::with_voters(playback.header.quorums.members(), voters, is_log);
-    let replayed = prints::show_run(|| script.replay(fresh_world(rules), &mut drawing)).ok()?;
+    let mut draw_and_label = |happening: Happening<'_, Node>| {
+        drawing.see(happening);
+        label_prints(happening);
+    };
+    let replayed = prints::show_run(|| script.replay(fresh_world(rules), &mut draw_and_label)).ok()?;
     if let Some(invariant) = harm.invariant {
         drawing.violates(invariant.name());
     }
@@ -147,4 +151,16 @@ fn render_run(
         plays: caption,
         ..Shown::default()
     })
+}
+
+/// Names the event that a node is about to handle, as a heading for whatever the student's rules then print.
+fn label_prints(happening: Happening<'_, Node>) {
+    match happening {
+        Happening::Delivered(Packet { from, to, message }) => {
+            prints::on_step(|| format!("{to} received `{message}` from {from}"));
+        }
+        Happening::Asked(node, request) => prints::on_step(|| format!("a client asked {node} to `{request}`")),
+        Happening::Fired(node, timer) => prints::on_step(|| format!("{node}'s `{timer}` timer fired")),
+        _ => {}
+    }
 }

@@ -75,8 +75,10 @@ fn checked_verdict<N: Node>(stage: Stage) -> Failed {
     // A disagreement involves two deliveries, and a delivery without a majority involves one.
     let delivery_count =
         2 * usize::from(failed.mistake.contains("instead of")) + usize::from(failed.mistake.contains("when only"));
-    let max_lines = 24 + 10 * delivery_count;
+    let takeover_count = if delivery_count == 2 { failed.story.matches(" leads\n").count() } else { 0 };
+    let max_lines = 24 + 10 * delivery_count + 5 * takeover_count;
     assert!(failed.story.lines().count() <= max_lines, "{}", failed.story);
+    assert!(!failed.story.contains("…\n"), "a row has lost its end: {}", failed.story);
     assert!(failed.drawing.starts_with("<svg"), "{}", failed.story);
 
     let conflict_labels: Vec<&str> =
