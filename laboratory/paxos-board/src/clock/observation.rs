@@ -34,7 +34,7 @@ pub(crate) struct Observation<'a> {
 #[derive(Clone, Default)]
 pub(crate) struct ClusterState {
     pub(crate) connectivity: Connectivity,
-    /// The running nodes that are serving clients, lowest ballot first. Some may not know yet that they have been
+    /// The running nodes that have won an election, lowest ballot first. Some may not know yet that they have been
     /// replaced.
     pub(crate) leaders: Vec<Leader>,
     pub(crate) clients: Vec<ClientState>,
@@ -47,15 +47,22 @@ pub(crate) struct Leader {
     pub(crate) ballot: Ballot,
     /// The ballot as it appears in the protocol's messages.
     pub(crate) ballot_text: String,
+    /// Whether the leader has finished taking over the log, and so accepts requests from clients.
+    pub(crate) is_serving: bool,
 }
 
 impl ClusterState {
-    /// Returns the leader with the highest ballot on `side`.
-    pub(crate) fn leader_of(&self, side: NodeSet) -> Option<NodeId> {
-        self.leaders.iter().map(|leader| leader.node).rfind(|node| side.contains(*node))
+    /// Returns the leaders that are serving clients, lowest ballot first.
+    pub(super) fn serving_leaders(&self) -> impl DoubleEndedIterator<Item = &Leader> {
+        self.leaders.iter().filter(|leader| leader.is_serving)
     }
 
-    /// Whether the node called `name` is serving clients as a leader.
+    /// Returns the serving leader with the highest ballot on `side`.
+    pub(crate) fn leader_of(&self, side: NodeSet) -> Option<NodeId> {
+        self.serving_leaders().map(|leader| leader.node).rfind(|node| side.contains(*node))
+    }
+
+    /// Whether the node called `name` is a leader, even if it is still taking over.
     pub(super) fn is_leader(&self, name: &str) -> bool {
         self.leaders.iter().any(|leader| leader.node.to_string() == name)
     }

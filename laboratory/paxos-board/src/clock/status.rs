@@ -24,7 +24,7 @@ pub(super) enum OutageCause {
     NoQuorum,
     /// The election timeout is too short for the network's delay or the heartbeat interval.
     TimeoutTooShort,
-    /// An election can succeed, but hasn't yet.
+    /// An election can succeed but hasn't yet, or its winner is still taking over the log.
     AwaitingElection,
 }
 
@@ -56,7 +56,10 @@ impl Status {
         let Some(outage) = outage else { return Self::default() };
         match explain_short_timeout(observation.timing, outage) {
             Some(text) => Self { cause: Some(OutageCause::TimeoutTooShort), text },
-            None => Self { cause: Some(OutageCause::AwaitingElection), text: describe_election(connectivity, outage) },
+            None => Self {
+                cause: Some(OutageCause::AwaitingElection),
+                text: describe_takeover(observation).unwrap_or_else(|| describe_election(connectivity, outage)),
+            },
         }
     }
 }
@@ -168,6 +171,18 @@ fn explain_short_timeout(Timing { timeout, delay }: Timing, outage: OngoingOutag
         "The service is down. Elections can fail because the timeout of {timeout} ms is shorter than {lower_bound}. \
          To recover, raise the timeout."
     ))
+}
+
+/// Returns the status text if the newest leader can reach a quorum but is still taking over the log.
+fn describe_takeover(observation: &Observation<'_>) -> Option<String> {
+    let connectivity = &observation.state.connectivity;
+    let leader = observation.state.leaders.last()?;
+    if leader.is_serving || !connectivity.can_choose(leader.node) {
+        return None;
+    }
+
+    let advice = if connectivity.quorums.is_none() { unknown_quorums_advice(connectivity) } else { "" };
+    Some(format!("The service is down until the new leader {} has taken over the log.{advice}", leader.node))
 }
 
 /// Returns the status text for an outage that an election will end.

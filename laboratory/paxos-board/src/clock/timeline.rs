@@ -36,8 +36,8 @@ pub(crate) struct Timeline {
     /// The cluster's state after the last observed command. While a new command is being observed, this is still the
     /// state before it.
     last_state: ClusterState,
-    /// The highest ballot in which any node has led.
-    highest_leader_ballot: Option<Ballot>,
+    /// The highest ballot in which any leader has served clients.
+    highest_serving_ballot: Option<Ballot>,
     /// The leader of that ballot, as long as it can reach a quorum. Without one, the service is down.
     working_leader: Option<NodeId>,
     /// The node that most recently started or won an election. It is cleared if any link is cut, or if the node can no
@@ -45,7 +45,7 @@ pub(crate) struct Timeline {
     last_candidate: Option<NodeId>,
     /// Whether `last_candidate` has won its election.
     has_candidate_won: bool,
-    /// Whether a node that can win has started a ballot since the last leader was elected.
+    /// Whether a node that can win has started a ballot since the last leader started serving.
     is_electing: bool,
     /// The ballots opened so far, so that a retransmitted `Prepare` doesn't count as another election.
     known_ballots: BTreeSet<(NodeId, String)>,
@@ -193,17 +193,18 @@ impl Timeline {
         self.moments.add(observation, kind, text);
     }
 
-    /// Announces each leader when it is elected, and when it steps down because it has been replaced.
+    /// Announces each leader when it is elected, when it finishes taking over the log, and when it steps down because
+    /// it has been replaced.
     fn observe_leaders(&mut self, observation: &Observation<'_>) {
         let previous_leaders = self.last_state.leaders.clone();
         let leaders = &observation.state.leaders;
-        let is_new = |leader: &Leader| !previous_leaders.contains(leader);
+        let is_new = |leader: &Leader| {
+            !previous_leaders.iter().any(|previous| previous.node == leader.node && previous.ballot == leader.ballot)
+        };
 
         for leader in leaders.iter().filter(|leader| is_new(leader)) {
             self.last_candidate = Some(leader.node);
             self.has_candidate_won = true;
-            self.is_electing = false;
-            self.highest_leader_ballot = self.highest_leader_ballot.max(Some(leader.ballot));
             if let Some(ongoing) = self.ongoing_outage() {
                 ongoing.elected = Some(observation.time);
             }
@@ -212,7 +213,19 @@ impl Timeline {
             self.moments.add(observation, "leader", text);
         }
 
-        if leaders.iter().any(is_new)
+        let starts_serving = |leader: &Leader| leader.is_serving && !previous_leaders.contains(leader);
+        for leader in leaders.iter().filter(|leader| starts_serving(leader)) {
+            self.is_electing = false;
+            self.highest_serving_ballot = self.highest_serving_ballot.max(Some(leader.ballot));
+
+            // A leader with nothing to take over serves as soon as it is elected, which needs no second moment.
+            if !is_new(leader) {
+                let text = format!("{} finishes taking over the log and starts serving clients.", leader.node);
+                self.moments.add(observation, "note", text);
+            }
+        }
+
+        if leaders.iter().any(starts_serving)
             && let Some(text) = describe_rival_leaders(observation)
         {
             self.moments.add(observation, "rivals", text);
@@ -220,7 +233,7 @@ impl Timeline {
 
         for former in &previous_leaders {
             let has_stepped_down = leaders.iter().all(|leader| leader.node != former.node);
-            let is_replaced = Some(former.ballot) < self.highest_leader_ballot;
+            let is_replaced = Some(former.ballot) < self.highest_serving_ballot;
             if has_stepped_down && is_replaced && observation.command.starts_with("deliver ") {
                 let text = format!("{} steps down after finding out that it has been replaced.", former.node);
                 self.moments.add(observation, "note", text);
@@ -231,7 +244,7 @@ impl Timeline {
     /// Updates the working leader, and starts an outage if there is none.
     fn observe_outage(&mut self, observation: &Observation<'_>, is_fault: bool) {
         let newest_leader =
-            observation.state.leaders.last().filter(|leader| Some(leader.ballot) == self.highest_leader_ballot);
+            observation.state.serving_leaders().rfind(|leader| Some(leader.ballot) == self.highest_serving_ballot);
         let working_leader =
             newest_leader.map(|leader| leader.node).filter(|node| observation.state.connectivity.can_choose(*node));
         let previous_leader = std::mem::replace(&mut self.working_leader, working_leader);
@@ -374,7 +387,9 @@ impl Timeline {
 /// If several nodes believe that they are the leader, names them. If the protocol is correct, it also explains why this
 /// is safe.
 fn describe_rival_leaders(observation: &Observation<'_>) -> Option<String> {
-    let (newest, older) = observation.state.leaders.split_last().filter(|(_, older)| !older.is_empty())?;
+    // A leader that is still taking over can't get a new command chosen, and may already have been overtaken.
+    let leaders: Vec<&Leader> = observation.state.serving_leaders().collect();
+    let (newest, older) = leaders.split_last().filter(|(_, older)| !older.is_empty())?;
 
     let leader_names: Vec<String> = older.iter().chain([newest]).map(|leader| leader.node.to_string()).collect();
     let quantifier = if leader_names.len() == 2 { "both" } else { "all" };

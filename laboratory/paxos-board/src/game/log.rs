@@ -79,7 +79,7 @@ impl<V: Decree> Game<V> {
         let as_leader = |node: NodeId| {
             let ballot = self.cluster.leader_ballot(node)?;
             let is_serving = narrator?.is_serving(node);
-            is_serving.then(|| Leader { node, ballot, ballot_text: self.kind.format_ballot(ballot) })
+            Some(Leader { node, ballot, ballot_text: self.kind.format_ballot(ballot), is_serving })
         };
         let mut leaders: Vec<Leader> = connectivity.running.iter().filter_map(as_leader).collect();
         leaders.sort_by_key(|leader| leader.ballot);

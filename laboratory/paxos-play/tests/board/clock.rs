@@ -132,7 +132,7 @@ fn a_crashed_leader_is_replaced_and_the_client_continues() {
 }
 
 #[test]
-fn a_new_leader_fills_a_gap_with_a_no_op() {
+fn a_new_leader_fills_a_hole_with_a_no_op() {
     let mut run = ClockedRun::with_leader("multi", 3);
     for command in ["request n1 propose u", "drop n1 n2", "drop n1 n3", "request n1 propose v", "crash n1"] {
         run.apply(command);
@@ -142,6 +142,32 @@ fn a_new_leader_fills_a_gap_with_a_no_op() {
     assert!(run.timeline().contains("No promise reports a vote in s0, so"), "{}", run.timeline());
     let columns = &run.view.table.as_ref().expect("a table").columns;
     assert_eq!([0, 1].map(|slot| columns[slot].cells[2].learned.as_deref()), [Some("no-op"), Some("v")]);
+}
+
+/// A node is the leader as soon as a quorum has elected it, although it serves clients only after its takeover.
+#[test]
+fn a_node_becomes_the_leader_before_it_proposes() {
+    for (protocol, first_proposal) in [("multi", "proposes u"), ("raft", "appends a no-op")] {
+        let mut run = ClockedRun::with_leader(protocol, 3);
+        run.apply("request n1 propose u");
+        run.apply("crash n1");
+        while !run.view.nodes.iter().any(|node| node.is_taking_over) {
+            assert!(run.now < 2_000, "{}", run.timeline());
+            run.wait(5);
+        }
+
+        assert!(run.clock().status.contains("down until the new leader"), "{}", run.clock().status);
+        let election_time = run.clock().outages[0].elected.expect("the election is over");
+        run.wait(300);
+
+        let timeline = run.timeline();
+        let (_, failover) = timeline.split_once("n1 crashes").expect("the crash");
+        let positions = ["becomes the leader", first_proposal, "starts serving clients", "gets a response again"]
+            .map(|phrase| failover.find(phrase).unwrap_or_else(|| panic!("no {phrase:?} in {failover}")));
+        assert!(positions.is_sorted(), "{failover}");
+        assert_eq!(failover.matches("becomes the leader").count(), 1, "{failover}");
+        assert_eq!(run.clock().outages[0].elected, Some(election_time));
+    }
 }
 
 #[test]

@@ -132,17 +132,26 @@ fn the_timeline_is_accurate_whenever_the_leader_is_cut_off() {
     }
 }
 
-/// Asserts that the timeline announces the same leaders as the output of `paxos run`. Returns how many times a node
-/// became leader while another still considered itself the leader.
+/// Asserts that the timeline announces the same leaders as the output of `paxos run`. Returns how many times a leader
+/// started serving while another still considered itself the leader.
 fn check_announced_leaders(run: &ClockedRun, protocol: &str) -> usize {
     let mut elected_leaders = Vec::new();
+    let mut won_ballots = BTreeSet::new();
     let mut current_leaders = BTreeSet::new();
     let mut overlaps = 0;
 
     for line in crate::replay_in_world(protocol, &run.script) {
         match line.split_whitespace().collect::<Vec<_>>()[..] {
+            [_, node, "→", ref rest @ ..] => {
+                // Only a leader sends these messages, so the first one in a ballot shows who has won it.
+                let is_leader_message = |word: &str| ["Accept", "Heartbeat", "AppendEntries"].contains(&word);
+                let ballot = rest.iter().copied().skip_while(|word| !is_leader_message(word)).nth(1);
+                if ballot.is_some_and(|ballot| won_ballots.insert(ballot.to_owned())) {
+                    elected_leaders.push(node.to_owned());
+                }
+            }
             ["output", node, "leads", ..] => {
-                elected_leaders.push(node.to_owned());
+                assert!(elected_leaders.iter().any(|leader| leader == node), "{node} serves without an election");
                 current_leaders.insert(node.to_owned());
                 overlaps += usize::from(current_leaders.len() > 1);
             }
