@@ -1,4 +1,4 @@
-// Tests of the essay "Invent Paxos" in a browser: `cargo xtask page` runs them. With SCREENSHOTS=FOLDER, they save its screens.
+// Browser tests for the essay "Invent Paxos", run by `cargo xtask page`. SCREENSHOTS=FOLDER saves every screen.
 
 import assert from "node:assert/strict";
 import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -20,7 +20,11 @@ after(async () => {
   rmSync(folder, { recursive: true });
 });
 
-/** @param {string} address @param {Parameters<typeof open>[2]} screen @param {(page: Awaited<ReturnType<typeof open>>) => Promise<void>} steps */
+/**
+ * @param {string} address
+ * @param {Parameters<typeof open>[2]} screen
+ * @param {(page: Awaited<ReturnType<typeof open>>) => Promise<void>} steps
+ */
 async function read(address, screen, steps) {
   const page = await open(browser, `${pathToFileURL(folder).href}/${address}`, screen);
   try {
@@ -39,7 +43,10 @@ const BUTTONS = `[...document.querySelectorAll("button")].map((it) => it.textCon
 
 const PICTURE = `document.getElementById("picture").ariaLabel`;
 
-/** Runs in the page. Returns what a reader could not see or read on this screen. @param {boolean} mayScroll */
+/**
+ * Runs in the page. Returns what a reader could not see or read on this screen.
+ * @param {boolean} mayScroll
+ */
 function problems(mayScroll) {
   const all = (/** @type {string} */ selector) =>
     [...document.querySelectorAll(selector)].filter((it) => it.getClientRects().length > 0);
@@ -76,10 +83,14 @@ function problems(mayScroll) {
   );
 }
 
-/** Runs in the page. Goes through all screens with the right arrow key, as many as `most`. @param {() => string[]} look @param {number} most */
-function walk(look, most) {
+/**
+ * Runs in the page. Steps through up to `limit` screens with the right arrow key, calling `look` on each.
+ * @param {() => string[]} look
+ * @param {number} limit
+ */
+function walk(look, limit) {
   const seen = [];
-  for (let last = ""; last !== document.body.innerHTML && seen.length < most; ) {
+  for (let last = ""; last !== document.body.innerHTML && seen.length < limit; ) {
     last = document.body.innerHTML;
     seen.push({
       text: document.getElementById("text")?.textContent,
@@ -91,7 +102,7 @@ function walk(look, most) {
   return seen;
 }
 
-// 640 × 360 is also a laptop at a zoom of 200 %, and 320 × 256 one at 400 %.
+// 640 × 360 is also a laptop at a zoom of 200%, and 320 × 256 one at 400%.
 const WINDOWS = [
   [390, 700],
   [1280, 720],
@@ -139,14 +150,18 @@ test('a wrong try gets a hint, and "Show me" finds a way from there', () =>
   read("invent.html#5-ask-first", { width: 390, height: 700 }, async (page) => {
     for (const name of ["Next", "Hint"]) await page.click(name);
     assert.match(await page.value(TEXT), /^How long does a reply stay true/);
+
     for (const move of ["n1 asks n2", "The proposal of n1 reaches n2", "n3 asks n2"]) await page.click(move);
     assert.match(await page.value(TEXT), /^n2 reports a vote for blue. So n3 gives up green/);
     assert.ok(await page.value("document.getAnimations().length > 0"), "the messages move");
+
     await page.click("The proposal of n3 reaches n2");
     assert.match(await page.value(TEXT), /blue stays chosen.*No moves are left/s);
     assert.deepEqual(await page.value(BUTTONS), ["Back", "Try again", "Show me"]);
+
     await page.click("Show me");
     assert.match(await page.value(TEXT), /^Some of your moves are taken back/);
+
     for (let move = 0; move < 2; move += 1) await page.click("Show me");
     assert.match(await page.value(TEXT), /is chosen too.*You have broken it/s);
   }));
@@ -155,11 +170,14 @@ test("a wrong repair is played until it fails, also after the right one", () =>
   read("invent.html#3-a-majority", {}, async (page) => {
     for (const name of ["n1 proposes blue", "n3 proposes green", "n2 crashes", "Next", "Next"]) await page.click(name);
     assert.ok(!(await page.value(BUTTONS)).includes("Next"), "the reader must choose");
+
     await page.click("Let a node vote again");
     assert.match(await page.value(TEXT), /^✓/);
+
     await page.click("Let blue win a tie");
     for (let move = 0; move < 5; move += 1) await page.click("Next");
     assert.match(await page.value(TEXT), /n1 answers blue.*✗ It was no tie/s);
+
     await page.click("Choose again");
     assert.ok((await page.value(BUTTONS)).includes("✗ Let blue win a tie"));
   }));
@@ -174,6 +192,7 @@ test("Paxos survives a crash, and a click on a node or an envelope makes its mov
       "n1 asks n3",
       "n1 crashes",
     ]);
+
     for (const target of ["n2", "n1", "from n1", "n3", "from n3"]) await click(target);
     assert.match(await page.value(TEXT), /✓ Paxos holds. Rule 3 did it.*without n2/s);
     assert.match(await page.value(PICTURE), /n2 is down.*Chosen: blue/);
@@ -184,6 +203,7 @@ test("the playground shows the harm of each missing rule", () =>
     await page.click("1 Majority");
     for (let rule = 1; rule <= 7; rule += 1) {
       assert.match(await page.value(TEXT), /What breaks without this rule/);
+
       for (let move = 0; move < 8 && (await page.value(BUTTONS)).includes("Show me"); move += 1)
         await page.click("Show me");
       assert.match(await page.value(TEXT), /You have broken it/);
@@ -196,10 +216,13 @@ test("the keyboard alone plays a scene", () =>
   read("invent.html#3-a-majority", {}, async (page) => {
     for (let tab = 0; tab < 15; tab += 1) await page.press("Tab"); // past the links of the scenes, and the picture
     assert.equal(await page.value("document.activeElement.textContent"), "n1 proposes blue");
+
     for (const key of ["Enter", "Tab", "Enter", "Tab", "Tab", "Enter"]) await page.press(key);
     assert.match(await page.value(TEXT), /You have broken it/);
+
     await page.press("ArrowLeft");
     assert.match(await page.value(TEXT), /Your turn/);
+
     for (const key of ["ArrowRight", "Enter"]) await page.press(key);
     assert.match(await page.value(TEXT), /^One vote each/);
   }));
@@ -207,6 +230,7 @@ test("the keyboard alone plays a scene", () =>
 test("the released link of each scene opens it, and an unknown one opens the title", () =>
   read("invent.html#<img>", {}, async (page) => {
     assert.equal(await page.value(TITLE), "How can machines agree?");
+
     for (const id of "1-one-node 2-copies 3-a-majority 4-vote-again 5-ask-first 6-promises 7-a-restart 8-paxos 9-a-log".split(
       " ",
     )) {
@@ -215,9 +239,14 @@ test("the released link of each scene opens it, and an unknown one opens the tit
     }
     await page.click("Back");
     assert.deepEqual(await page.value(`[${TITLE}, location.hash]`), ["8. Paxos", "#8-paxos"]);
+
     await page.value("history.back()");
     await page.until(`${TITLE} === "9. A log"`);
   }));
+
+test("the essay doesn't use the glossary's terms for logs and membership in their everyday sense", () => {
+  assert.doesNotMatch(readFileSync(docs("src/invent-paxos.md"), "utf8"), /\b(gap|hole|voter)s?\b/);
+});
 
 const PHONE = { width: 390, height: 844, still: true };
 const RIGHT = `document.body.dispatchEvent(new KeyboardEvent("keydown", { key: "ArrowRight", bubbles: true }))`;
@@ -227,7 +256,12 @@ const LAST_SCENE = `document.querySelector("#scenes :last-child").hasAttribute("
 for (const file of ["invent.html", "invent.zh.html"]) {
   const source = readFileSync(docs(file), "utf8");
   const { labels, scenes } = JSON.parse(source.split(`id="essay">`)[1].split("</script>")[0]);
-  /** Writes a changed copy, and returns its name. @param {string} name @param {string} html */
+
+  /**
+   * Writes a changed copy, and returns its name.
+   * @param {string} name
+   * @param {string} html
+   */
   const copy = (name, html) => {
     writeFileSync(join(folder, `${name}-${file}`), html);
     return `${name}-${file}`;
@@ -258,6 +292,7 @@ for (const file of ["invent.html", "invent.zh.html"]) {
       );
       await page.value(inFrame(`document.querySelector("#scenes :nth-child(4)").click()`));
       assert.equal(await page.value(inFrame(TITLE)), scenes[3].title);
+
       await page.value(inFrame(`(${walk})(() => [], 300)`));
       assert.ok(await page.value(inFrame(LAST_SCENE)));
     }));
@@ -298,13 +333,19 @@ for (const file of ["invent.html", "invent.zh.html"]) {
       const before = await page.value(SCREEN);
       await page.leave("location.reload()");
       assert.deepEqual(await page.value(SCREEN), before);
+
       for (let time = 0; time < 2; time += 1) await page.leave(`sessionStorage.clear(); location.href = "${file}"`);
       assert.equal(await page.value(TITLE), scenes[0].title);
+
       await page.click(`${labels.resume} ${before[0]}`);
       assert.deepEqual(await page.value(SCREEN), before);
     }));
 
-  /** Opens the essay as in a new tab. @param {Awaited<ReturnType<typeof open>>} page @param {string} hash */
+  /**
+   * Opens the essay as in a new tab.
+   * @param {Awaited<ReturnType<typeof open>>} page
+   * @param {string} hash
+   */
   const visit = (page, hash) =>
     page.leave(`sessionStorage.clear(); history.pushState(null, "", "${file}${hash}"); location.reload()`);
   const RESUME = `${BUTTONS}.filter((it) => it.startsWith("${labels.resume}"))`;
@@ -327,6 +368,7 @@ for (const file of ["invent.html", "invent.zh.html"]) {
         await goBack();
         await visit(page, "");
         assert.deepEqual(await page.value(RESUME), [`${labels.resume} ${before[0]}`], goBack.name);
+
         await page.click(`${labels.resume} ${before[0]}`);
         assert.deepEqual(await page.value(SCREEN), before, goBack.name);
       }
@@ -352,6 +394,7 @@ for (const file of ["invent.html", "invent.zh.html"]) {
       await visit(page, "#2-copies");
       await page.value(RIGHT);
       assert.deepEqual(await page.value(RESUME), []);
+
       await visit(page, "");
       assert.deepEqual(await page.value(RESUME), [`${labels.resume} ${scenes[2].title}`]);
     }));
@@ -393,6 +436,7 @@ for (const screen of [PHONE, { width: 1280, height: 720, still: true }]) {
         .map((after, at) => [seen[at], after])
         .filter(([before]) => before.isOpen && before.node);
       assert.ok(moves.length > 50);
+
       const jumps = moves.filter(([{ node }, after]) => Math.hypot(after.node.x - node.x, after.node.y - node.y) > 2);
       assert.deepEqual(
         jumps.map(([before, after]) => `${after.node.y - before.node.y}: ${after.text}`),
@@ -404,7 +448,8 @@ for (const screen of [PHONE, { width: 1280, height: 720, still: true }]) {
 test("on a phone, each drawing fills its frame", () =>
   read("invent.html", PHONE, async (page) => {
     const look = () => {
-      const [frame, picture] = ["frame", "picture"].map((id) => document.getElementById(id));
+      const frame = document.getElementById("frame");
+      const picture = document.getElementById("picture");
       const drawn = picture.getBoundingClientRect().height;
       return frame.clientHeight - drawn > 2 ? [`${drawn} of ${frame.clientHeight} pixels`] : [];
     };

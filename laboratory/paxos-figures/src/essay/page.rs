@@ -1,5 +1,5 @@
 //! Assembles an edition of the essay into a single HTML file, which contains the styles, the script, and every screen
-//! and game state as JSON data. `essay/page.js` reads that data.
+//! and game state as JSON data. `essay/data.js` reads that data.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -85,12 +85,12 @@ impl<'a> Page<'a> {
 
         page.replace("/* STYLE */", &style)
             .replace("<!-- OPENING -->", &self.opening_html)
-            .replace("/* SCRIPT */", include_str!("../../essay/page.js"))
+            .replace("/* SCRIPT */", &bundle_scripts())
             // The data is inside a `<script>` element, so it must not contain that element's end tag.
             .replace("/* DATA */", &data.replace("</script", "<\\/script"))
     }
 
-    /// Encodes a screen as the `Screen` type that `page.js` declares.
+    /// Encodes a screen as the `Screen` type that `data.js` declares.
     fn encode_screen(&mut self, screen: &Screen, play_figure: &mut PlayFigure<'_>) -> Result<Value, String> {
         let figure_runs = match &screen.figure {
             Some(figure) => play_figure(figure)?,
@@ -120,7 +120,7 @@ impl<'a> Page<'a> {
     }
 
     /// Stores a state and all the states reachable from it, and returns its index in the pool. `stored_states` holds
-    /// the indices of this run's states that are already stored. `stateAt` in `page.js` decodes the result.
+    /// the indices of this run's states that are already stored. `stateAt` in `data.js` decodes the result.
     fn store_state(&mut self, state: &Rc<State>, stored_states: &mut HashMap<*const State, usize>) -> usize {
         if let Some(index) = stored_states.get(&Rc::as_ptr(state)) {
             return *index;
@@ -190,4 +190,26 @@ pub(super) const SCENE_IDS: [&str; 13] = [
     "9-a-log",
     "10-the-playground",
     "what-you-have-invented",
+];
+
+/// Joins the essay's JavaScript modules into one inline script. They then share a scope, so their top-level names must
+/// be unique. Each `import` must fit on one line.
+fn bundle_scripts() -> String {
+    let mut script = String::new();
+    for line in SCRIPT_MODULES.join("\n").lines().filter(|line| !line.starts_with("import ")) {
+        script += line.strip_prefix("export ").unwrap_or(line);
+        script.push('\n');
+    }
+    script
+}
+
+/// The essay's JavaScript modules. Each comes after those that it imports.
+const SCRIPT_MODULES: [&str; 7] = [
+    include_str!("../../essay/dom.js"),
+    include_str!("../../essay/data.js"),
+    include_str!("../../essay/navigation.js"),
+    include_str!("../../essay/storage.js"),
+    include_str!("../../essay/content.js"),
+    include_str!("../../essay/picture.js"),
+    include_str!("../../essay/page.js"),
 ];
