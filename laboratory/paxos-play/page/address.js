@@ -1,40 +1,81 @@
-// The end of the page's address: `#12:` and a script show the run after 12 commands.
+// Encodes a run in the URL fragment. `#12:` followed by a script shows that script after 12 commands.
+//
+// Some mail programs truncate long links. To detect this, the encoded script starts with a comment that gives its
+// number of lines. Anything else that reads the script ignores the comment.
 
-/** Mail programs break long links. So the first line of a link counts the other lines. It is a comment, as all readers of
- * scripts know it. */
-const COUNT = /^# (\d+) lines\n/;
+/**
+ * @typedef {object} LinkedRun
+ * @property {string} script
+ * @property {number} at The number of commands to apply.
+ * @property {string | null} damage A warning for the student if the link is incomplete.
+ */
 
-export const CUT_SHORT =
-  "This link was cut short, so the end of its run is missing. Some mail programs truncate long links. Ask the sender to use “Copy script” and send you the run as a file.";
-export const MAY_BE_CUT = CUT_SHORT.replace(
-  "was cut short, so the end of its run is",
-  "seems to be cut short, so the end of its run may be",
-);
+const LINE_COUNT_COMMENT = /^# (\d+) lines\n/;
+const ENCODED_NEWLINE = "%0A";
+const ADVICE =
+  "Some mail programs truncate long links. Ask the sender to use “Copy script” and send you the run as a file.";
 
-/** @param {string} text */
-const linesOf = (text) => text.split("\n").length - 1;
+export const TRUNCATED = `This link was cut short, so the end of its run is missing. ${ADVICE}`;
+export const POSSIBLY_TRUNCATED = `This link seems to be cut short, so the end of its run may be missing. ${ADVICE}`;
 
-/** @param {string} script @param {number} at */
-export const address = (script, at) => `#${at}:${encodeURIComponent(`# ${linesOf(script)} lines\n${script}`)}`;
-
-/** The script and the position in the address of the page. `null` if there is none. `damage` says what is wrong with the link.
- * @param {string} hash @returns {{ script: string, at: number, damage: string | null } | null} */
-export function inAddress(hash) {
-  if (hash === "") return null;
-  const [, at = "0", encoded] = /^#(\d+):(.*)$/s.exec(hash) ?? [];
-  if (encoded === undefined) return { script: "", at: 0, damage: MAY_BE_CUT };
-  const text = decoded(encoded);
-  // The last line of a link that was cut can be another command than it was: `cut n1 n2` becomes `cut n1`.
-  const whole = decoded(encoded.slice(0, encoded.toUpperCase().lastIndexOf("%0A") + 1).replace(/%$/, "%0A")) ?? "";
-  const [first, count] = COUNT.exec(whole) ?? [""];
-  if (text === null || linesOf(whole) <= Number(count))
-    return { script: whole.slice(first.length), at: Number(at), damage: CUT_SHORT };
-  // Older links have no count, but their scripts end with a whole line.
-  return { script: text.slice(first.length), at: Number(at), damage: count || text.endsWith("\n") ? null : MAY_BE_CUT };
+/**
+ * @param {string} script
+ * @param {number} position
+ */
+export function formatHash(script, position) {
+  const countedScript = `# ${countLines(script)} lines\n${script}`;
+  return `#${position}:${encodeURIComponent(countedScript)}`;
 }
 
-/** `null` if the text ends within a character. @param {string} encoded */
-function decoded(encoded) {
+/**
+ * Reads as much of a run as the fragment contains. Returns `null` if the URL has no fragment.
+ * @param {string} hash
+ * @returns {LinkedRun | null}
+ */
+export function parseHash(hash) {
+  if (hash === "") return null;
+
+  const match = /^#(\d+):(.*)$/s.exec(hash);
+  if (!match) return { script: "", at: 0, damage: POSSIBLY_TRUNCATED };
+
+  const at = Number(match[1]);
+  const text = tryDecode(match[2]);
+  const completeLines = decodeCompleteLines(match[2]);
+  const [comment, lineCount] = LINE_COUNT_COMMENT.exec(completeLines) ?? [""];
+  const hasLineCount = lineCount !== undefined;
+
+  // Drop a partial last line, which could be a different command: `cut n1 n2` might have become `cut n1`.
+  const completeScript = completeLines.slice(comment.length);
+  if (text === null || (hasLineCount && countLines(completeScript) < Number(lineCount))) {
+    return { script: completeScript, at, damage: TRUNCATED };
+  }
+
+  // Older links have no line count, but their scripts always end with a newline.
+  const isIntact = hasLineCount || text.endsWith("\n");
+  return { script: text.slice(comment.length), at, damage: isIntact ? null : POSSIBLY_TRUNCATED };
+}
+
+/** @param {string} text */
+function countLines(text) {
+  return text.split("\n").length - 1;
+}
+
+/**
+ * Decodes everything up to and including the last newline.
+ * @param {string} encoded
+ */
+function decodeCompleteLines(encoded) {
+  const lastNewline = encoded.toUpperCase().lastIndexOf(ENCODED_NEWLINE);
+  if (lastNewline < 0) return "";
+
+  return tryDecode(encoded.slice(0, lastNewline + ENCODED_NEWLINE.length)) ?? "";
+}
+
+/**
+ * Returns `null` if the encoding is invalid, for example because it ends in the middle of a character.
+ * @param {string} encoded
+ */
+function tryDecode(encoded) {
   try {
     return decodeURIComponent(encoded);
   } catch {

@@ -1,180 +1,283 @@
-// The clock of the page. It lets time pass, and asks the program for the commands that are due. The program decides what
-// happens when: see `clock.rs` in `paxos-board`.
+// Advances simulated time in slow motion, and asks the program for the commands that become due. Each such request is a
+// *tick*. The program decides what happens when: see `clock.rs` in `paxos-board`.
 
-import { get, onResize, prefersStill } from "./dom.js";
-import { move } from "./motion.js";
-import { timeOf } from "./run.js";
-import { slide, timeline } from "./timeline.js";
+import { byId, inputById, onResize, prefersReducedMotion, selectById } from "./dom.js";
+import { renderMotion } from "./motion.js";
+import { timestampOf } from "./run.js";
+import { renderTimeline, scrollTimeline } from "./timeline.js";
+import { violatedInvariants } from "./view.js";
 
-/** @import { Answer, Run, Timing } from "./run.js" */
+/** @import { Run } from "./run.js" */
+/** @import { Answer, Timing } from "./types.js" */
 
-/** At normal speed, a millisecond of the clock takes this many on the page. */
-const SLOWER = 35;
-/** The time between two steps if the student wants no motion, and the longest time that a frame counts for. So the clock stands
- * still while its window is hidden. Both are milliseconds of the page. */
-const [STEP, LONGEST_FRAME] = [700, 100];
+/**
+ * @typedef {object} ClockCallbacks
+ * @property {() => boolean} isBusy Whether the clock must wait because the student has opened a panel or a dialog.
+ * @property {() => number} endTime The simulated time at which the current lesson stops the clock.
+ * @property {() => void} onTimingChange
+ * @property {(position: number) => void} goTo
+ */
 
-const input = (/** @type {string} */ id) => /** @type {HTMLInputElement} */ (get(id));
+/** At normal speed, one simulated millisecond lasts this many real ones. */
+const SLOWDOWN = 35;
+/** The speed menu's value for normal speed. Larger values are slower. */
+const NORMAL_STEP_INTERVAL_MS = 1000;
+/** The real time between updates if the student prefers reduced motion. */
+const REDUCED_MOTION_INTERVAL_MS = 700;
+/** The most real time that one frame counts for, so that the clock stands still while its window is hidden. */
+const MAX_FRAME_MS = 100;
 
 export class Clock {
   isRunning = false;
-  /** The time that the page shows. It can lie between two commands. */
-  now = 0;
-  /** When the next command is due. `null` if none is. @type {number | null} */
-  due = 0;
-  /** The settings that the student has changed, until a command records them. @type {Timing | null} */
-  wanted = null;
-  /** The commands of the student that the next tick adds. @type {string[] | null} */
-  added = null;
-  /** Whether this tick is under way. */
-  isAdding = false;
-  /** The time of the page that has passed since the last step. */
-  passed = 0;
-  /** The position that the page showed last. */
-  at = 0;
-  frame = 0;
-  /** A click is lost if its button is drawn again between the press and the release. */
-  isPressed = false;
 
-  /** `isBusy` says whether the student has opened something, so that the clock must wait. `end` is the time at which a
-   * lesson stops it. `changed` is called for new settings, and `go` goes back to a position.
-   * @param {Run} run @param {{ isBusy: () => boolean, end: () => number, changed: () => void, go: (at: number) => void }} page */
+  /** The simulated time on display, in milliseconds. It can lie between two commands. */
+  now = 0;
+
+  /** @type {number | null} When the next command is due, if there is one. Zero forces a tick. */
+  nextDue = 0;
+
+  /** @type {Timing | null} Changed settings that no command has recorded in the script yet. */
+  pendingTiming = null;
+
+  /** @type {string[] | null} The student's commands for the next tick. */
+  queuedCommands = null;
+
+  /** Whether the tick that carries `queuedCommands` is in progress. */
+  isSendingCommands = false;
+
+  /** The clock waits during a click, which would be lost if its button were redrawn between press and release. */
+  isPointerDown = false;
+
+  realMsSinceUpdate = 0;
+  lastPosition = 0;
+  frameRequest = 0;
+
+  /**
+   * @param {Run} run
+   * @param {ClockCallbacks} page
+   */
   constructor(run, page) {
     this.run = run;
     this.page = page;
-    for (const id of ["picture", "moments"]) get(id).addEventListener("pointerdown", () => (this.isPressed = true));
-    for (const type of ["pointerup", "pointercancel"])
-      addEventListener(type, () => setTimeout(() => (this.isPressed = false)));
-    get("settings").addEventListener("input", () => {
-      this.wanted = this.timing;
-      this.due = 0;
-      page.changed();
+
+    for (const id of ["picture", "moments"]) {
+      byId(id).addEventListener("pointerdown", () => {
+        this.isPointerDown = true;
+      });
+    }
+    const releasePointer = () => {
+      this.isPointerDown = false;
+    };
+    for (const type of ["pointerup", "pointercancel"]) {
+      addEventListener(type, () => setTimeout(releasePointer));
+    }
+
+    byId("settings").addEventListener("input", () => {
+      this.pendingTiming = this.timing;
+      this.nextDue = 0;
+      page.onTimingChange();
     });
     onResize("ring", () => this.paint());
   }
 
-  /** @returns {Timing} */
+  /** @returns {Timing} The settings on the sliders. */
   get timing() {
-    return { timeout: Number(input("timeout").value), delay: Number(input("delay").value) };
+    return { timeout: Number(inputById("timeout").value), delay: Number(inputById("delay").value) };
   }
 
-  /** Begins another run. @param {Timing | null} wanted */
-  reset(wanted) {
+  /**
+   * Prepares for another run.
+   * @param {Timing | null} timing Settings to use instead of that run's own.
+   */
+  reset(timing) {
     this.halt();
-    Object.assign(this, { now: 0, at: -1, wanted });
+    this.now = 0;
+    this.lastPosition = -1;
+    this.pendingTiming = timing;
   }
 
-  /** The command with its time, if the run has a clock. @param {string} command @param {number | null} [at] */
-  stamped(command, at) {
+  /**
+   * In a timed run, appends a comment to `command` that records its time and any changed settings.
+   * @param {string} command
+   * @param {number | null} [time] Defaults to the current time.
+   */
+  withTimestamp(command, time) {
     if (!this.isRunning && !this.run.isTimed) return command;
-    const settings = this.wanted ? `, timeout ${this.wanted.timeout} ms, delay ${this.wanted.delay} ms` : "";
-    return `${command}  # at ${at ?? Math.floor(this.now)} ms${settings}`;
+
+    const timing = this.pendingTiming;
+    const settings = timing ? `, timeout ${timing.timeout} ms, delay ${timing.delay} ms` : "";
+    return `${command}  # at ${time ?? Math.floor(this.now)} ms${settings}`;
   }
 
   start() {
     if (this.isRunning) return;
-    Object.assign(this, { isRunning: true, due: 0, passed: 0 });
-    /** @type {number | undefined} */
-    let last;
-    const next = (/** @type {number} */ time) => {
-      this.frame = requestAnimationFrame(next);
-      this.advance(Math.min(time - (last ?? time), LONGEST_FRAME));
-      last = time;
-    };
-    this.frame = requestAnimationFrame(next);
+
+    this.isRunning = true;
+    this.nextDue = 0;
+    this.realMsSinceUpdate = 0;
+    this.scheduleFrame();
   }
 
-  /** Stops, and leaves the page as it is, because the caller shows something else. */
+  /** Stops without redrawing, for callers that are about to show something else. */
   halt() {
-    cancelAnimationFrame(this.frame);
-    Object.assign(this, { isRunning: false, added: null });
+    cancelAnimationFrame(this.frameRequest);
+    this.isRunning = false;
+    this.queuedCommands = null;
   }
 
-  /** Stops, and shows all that a student needs to act by hand. */
+  /** Stops and redraws the page with the controls for stepping by hand. */
   pause() {
     if (!this.isRunning) return;
-    // A command that the student has just given must not get lost.
-    if (this.added !== null && !this.isAdding) void this.tick();
+
+    // Don't lose a command that the student has just given.
+    if (this.queuedCommands !== null && !this.isSendingCommands) void this.tick();
     this.halt();
     void this.run.refresh();
   }
 
-  /** @param {number} passed  Milliseconds of the page. */
-  advance(passed) {
-    const [isBusy, end] = [this.page.isBusy(), this.page.end()];
-    get("waits").hidden = !isBusy;
-    if (isBusy || this.isPressed) return;
-    this.passed += passed;
-    if (this.passed >= STEP || !prefersStill()) {
-      this.now = Math.min(
-        this.now + ((this.passed / SLOWER) * 1000) / Number(input("speed").value),
-        Math.max(this.now, end),
-      );
-      this.passed = 0;
-      this.paint();
-    }
-    if (this.run.waiting > 0) return;
-    if (this.added !== null || (this.due !== null && this.due <= Math.min(this.now, end))) void this.tick();
-    else if (end <= this.now) this.pause();
-  }
-
-  /** Adds commands of the student, and lets the clock run. A second click before the answer does nothing. @param {string[]} commands */
-  add(commands) {
-    this.added ??= commands;
+  /**
+   * Queues the student's commands and starts the clock. Further commands are ignored until these have been applied.
+   * @param {string[]} commands
+   */
+  enqueue(commands) {
+    this.queuedCommands ??= commands;
     this.start();
   }
 
+  /** @param {number} [previousTime] The real time of the previous frame. */
+  scheduleFrame(previousTime) {
+    this.frameRequest = requestAnimationFrame((time) => {
+      this.scheduleFrame(time);
+      this.advance(Math.min(time - (previousTime ?? time), MAX_FRAME_MS));
+    });
+  }
+
+  /**
+   * Moves the time forward by one frame, and ticks if a command is due.
+   * @param {number} realMs
+   */
+  advance(realMs) {
+    const isBusy = this.page.isBusy();
+    byId("waits").hidden = !isBusy;
+    if (isBusy || this.isPointerDown) return;
+
+    const endTime = this.page.endTime();
+    this.realMsSinceUpdate += realMs;
+    if (this.realMsSinceUpdate >= REDUCED_MOTION_INTERVAL_MS || !prefersReducedMotion()) {
+      this.now = Math.min(this.now + toSimulatedMs(this.realMsSinceUpdate), Math.max(this.now, endTime));
+      this.realMsSinceUpdate = 0;
+      this.paint();
+    }
+
+    if (this.run.pendingRequests > 0) return;
+
+    const isCommandDue = this.nextDue !== null && this.nextDue <= Math.min(this.now, endTime);
+    if (this.queuedCommands !== null || isCommandDue) {
+      void this.tick();
+    } else if (this.now >= endTime) {
+      this.pause();
+    }
+  }
+
+  /** Applies the commands that are due. The clock stops if one of them fails or violates an invariant. */
   async tick() {
-    const broken = (/** @type {Answer | null} */ answer) =>
-      answer?.view.invariants.filter((light) => light.broken_by !== null).length ?? 0;
-    const [before, { timing, added }] = [this.run.answer, this];
-    // A command of the student and other settings make another future. So does the clock in a run that had none.
-    const future = this.wanted !== null || !this.run.isTimed ? [] : null;
-    this.isAdding = added !== null;
-    const { due, problem } = await this.run
-      .tick(Math.floor(this.now), timing, added?.map((command) => this.stamped(command)) ?? future)
+    const { run, timing } = this;
+    const violationsBefore = countViolations(run.answer);
+    const hasQueuedCommands = this.queuedCommands !== null;
+
+    this.isSendingCommands = hasQueuedCommands;
+    const { due, problem } = await run
+      .tick(Math.floor(this.now), timing, this.replacementCommands())
       .catch((error) => ({ due: null, problem: String(error.message) }));
-    const { answer } = this.run;
-    if (added !== null) Object.assign(this, { added: null, isAdding: false });
-    if (problem !== null || broken(answer) > broken(before)) {
+    if (hasQueuedCommands) {
+      this.queuedCommands = null;
+      this.isSendingCommands = false;
+    }
+
+    if (problem !== null || countViolations(run.answer) > violationsBefore) {
       this.halt();
-      return this.run.refresh(problem);
+      await run.refresh(problem);
+      return;
     }
-    if (!answer || (this.wanted && !isSame(this.wanted, timing))) return; // the next frame asks again
-    this.due = answer.at < answer.commands.length ? (timeOf(answer.commands[answer.at]) ?? 0) : due;
+
+    // If a slider moved during the request, `due` is out of date, and the next frame ticks again.
+    const hasTimingChanged = this.pendingTiming !== null && !isSameTiming(this.pendingTiming, timing);
+    if (!run.answer || hasTimingChanged) return;
+
+    const { at, commands } = run.answer;
+    this.nextDue = at < commands.length ? (timestampOf(commands[at]) ?? 0) : due;
   }
 
-  /** @param {Answer} answer */
-  show(answer) {
-    const { time } = answer.view;
-    if (!answer.isGlance) this.due = 0;
-    // After a pause, the time stays between the two commands.
-    this.now = Math.max(time?.now ?? 0, this.isRunning || this.at === answer.at ? this.now : 0);
-    this.at = answer.at;
-    if (time && this.wanted && isSame(this.wanted, time.timing)) this.wanted = null;
-    const timing = this.wanted ?? time?.timing;
-    for (const id of /** @type {const} */ (["timeout", "delay"])) {
-      const value = timing?.[id] ?? Number(input(id).defaultValue);
-      // A script can have settings outside the usual range.
-      Object.assign(input(id), {
-        min: Math.min(Number(input(id).min), value),
-        max: Math.max(Number(input(id).max), value),
-        value,
-      });
-    }
+  /**
+   * Returns the commands that replace the rest of the script, or `null` to keep replaying it. The rest no longer
+   * applies once the student gives a command, changes a setting or starts the clock in an untimed run.
+   */
+  replacementCommands() {
+    if (this.queuedCommands !== null) return this.queuedCommands.map((command) => this.withTimestamp(command));
+    return this.pendingTiming !== null || !this.run.isTimed ? [] : null;
+  }
+
+  /**
+   * Brings the time, the sliders and the timeline up to date.
+   * @param {Answer} answer
+   */
+  show({ view, at, isPartial }) {
+    const { time } = view;
+    if (!isPartial) this.nextDue = 0;
+
+    // Pausing between two commands must not rewind the time to the first of them.
+    const commandTime = time?.now ?? 0;
+    const keepsTime = this.isRunning || at === this.lastPosition;
+    this.now = keepsTime ? Math.max(commandTime, this.now) : commandTime;
+    this.lastPosition = at;
+
+    if (time && this.pendingTiming && isSameTiming(this.pendingTiming, time.timing)) this.pendingTiming = null;
+    const timing = this.pendingTiming ?? time?.timing;
+    setSlider(inputById("timeout"), timing?.timeout);
+    setSlider(inputById("delay"), timing?.delay);
+
     const { timeout, delay } = this.timing;
-    get("timeout-is").textContent = `${timeout} to ${2 * timeout} ms`;
-    get("delay-is").textContent = `${delay} ms, so a round trip takes ${2 * delay} ms`;
-    timeline(answer.view, this.page.go);
+    byId("timeout-is").textContent = `${timeout} to ${2 * timeout} ms`;
+    byId("delay-is").textContent = `${delay} ms, so a round trip takes ${2 * delay} ms`;
+    renderTimeline(view, this.page.goTo);
   }
 
+  /** Redraws everything that moves between commands. */
   paint() {
     const view = this.run.answer?.view;
     if (!view) return;
-    move(view, this.now, this.isRunning);
-    slide(this.now);
+
+    renderMotion(view, this.now, this.isRunning);
+    scrollTimeline(this.now);
   }
 }
 
-/** @param {Timing} one @param {Timing} other */
-const isSame = (one, other) => one.timeout === other.timeout && one.delay === other.delay;
+/** @param {number} realMs */
+function toSimulatedMs(realMs) {
+  const stepInterval = Number(selectById("speed").value);
+  return ((realMs / SLOWDOWN) * NORMAL_STEP_INTERVAL_MS) / stepInterval;
+}
+
+/**
+ * Sets a slider, widening its range if a script uses a value outside it.
+ * @param {HTMLInputElement} slider
+ * @param {number} [value]
+ */
+function setSlider(slider, value = Number(slider.defaultValue)) {
+  slider.min = String(Math.min(Number(slider.min), value));
+  slider.max = String(Math.max(Number(slider.max), value));
+  slider.value = String(value);
+}
+
+/** @param {Answer | null} answer */
+function countViolations(answer) {
+  return answer ? violatedInvariants(answer.view).length : 0;
+}
+
+/**
+ * @param {Timing} a
+ * @param {Timing} b
+ */
+function isSameTiming(a, b) {
+  return a.timeout === b.timeout && a.delay === b.delay;
+}

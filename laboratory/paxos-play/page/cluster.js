@@ -1,104 +1,161 @@
-// The cluster: its picture, its table, its client, and the buttons of what the student has selected.
+// Coordinates the displays of the cluster (the picture, the table of slots and the control panels), and tracks which
+// node or pile of messages the student has selected.
 
-import { hasReceiver, link, network, selection } from "./buttons.js";
-import { client } from "./client.js";
-import { fill, get, onResize } from "./dom.js";
-import { ground } from "./ground.js";
-import { ring } from "./ring.js";
-import { slots } from "./slots.js";
+import { renderBackground } from "./background.js";
+import { renderClient } from "./client.js";
+import { networkPanel, selectionPanel } from "./controls.js";
+import { byId, onResize, setChildren } from "./dom.js";
+import { renderRing } from "./ring.js";
+import { renderSlots } from "./slots.js";
+import { isNodeUp, linkOf, nodeNames } from "./view.js";
 
-/** @import { Hands } from "./buttons.js" */
-/** @import { Answer, View } from "./run.js" */
+/** @import { ControlContext } from "./controls.js" */
+/** @import { Answer, View } from "./types.js" */
 
 export class Cluster {
   /** @type {View | null} */
   view = null;
 
-  /** The nodes whose votes have chosen a value, if the student may see them. @type {string[]} */
-  voters = [];
+  /** @type {string[]} The nodes to highlight because their votes chose a value. */
+  quorum = [];
 
-  /** What the picture shows while the clock runs. It is drawn again only if this changes, so a node keeps the focus. */
-  looks = "";
+  /** While the clock runs, the picture is redrawn only when this changes, so that a node can keep the focus. */
+  pictureFingerprint = "";
 
-  /** The position that the page showed last. */
-  at = 0;
+  lastPosition = 0;
 
-  /** `painted` is called when the picture was drawn again without a new answer.
-   * @param {Pick<Hands, "act" | "explain" | "hold" | "held" | "needs">} owner @param {() => void} painted */
-  constructor(owner, painted) {
-    this.painted = painted;
-    /** @type {Hands} */
-    this.hands = { ...owner, next: null, selected: null, select: (what, event) => this.select(what, event) };
+  /**
+   * @param {Omit<ControlContext, "suggestedCommand" | "selected" | "select">} callbacks
+   * @param {() => void} onRedraw Called after a resize or a selection has redrawn the picture.
+   */
+  constructor(callbacks, onRedraw) {
+    this.onRedraw = onRedraw;
+    /** @type {ControlContext} */
+    this.context = { ...callbacks, suggestedCommand: null, selected: null, select: this.select.bind(this) };
+
     onResize("ring", () => this.redraw());
-    addEventListener(
-      "keydown",
-      (event) => event.key === "Escape" && !document.querySelector("dialog[open]") && this.select(null),
-    );
-    get("ring").addEventListener("click", (event) => event.target === event.currentTarget && this.select(null));
+    addEventListener("keydown", (event) => {
+      if (event.key === "Escape" && !document.querySelector("dialog[open]")) this.select(null);
+    });
+    byId("ring").addEventListener("click", (event) => {
+      if (event.target === event.currentTarget) this.select(null);
+    });
   }
 
-  /** @param {Answer} answer @param {string[]} voters
-   * @param {boolean} isAsking  Whether a lesson waits for a prediction. The suggested step would play its answer.
-   * @param {boolean} isAnswered  Whether the page may show which values are chosen. */
-  show({ view, at, guide }, voters, isAsking, isAnswered) {
-    const { hands } = this;
-    this.looks = "";
-    const { selected } = hands;
-    const hasFocus = ["ring", "selected"].some((id) => get(id).contains(document.activeElement));
-    const isGone =
-      selected !== null &&
-      !view.nodes.some(({ name }) => name === selected) &&
-      !view.messages.some((it) => link(it) === selected && hasReceiver(it, view));
-    if (isGone) hands.selected = null;
-    // Without a table, only its selection shows the state of the node.
-    if (view.table === null) hands.selected = view.nodes[0].name;
-    hands.next = isAsking ? null : (guide.next?.command ?? null);
+  /**
+   * Shows the cluster with all its controls, while the clock is stopped.
+   * @param {Answer} answer
+   * @param {object} options
+   * @param {string[]} options.quorum The nodes to highlight.
+   * @param {boolean} options.isAsking Whether a lesson awaits a prediction, which the suggested step would give away.
+   * @param {boolean} options.revealsChosen Whether the student may see which values are chosen.
+   */
+  show({ view, at, guide }, { quorum, isAsking, revealsChosen }) {
+    const { context } = this;
+    const oldSelection = context.selected;
+    const hadFocus = ["ring", "selected"].some((id) => byId(id).contains(document.activeElement));
+
+    const isSelectionGone = oldSelection !== null && !isSelectable(view, oldSelection);
+    if (isSelectionGone) context.selected = null;
+    // Without a table, the node's panel is the only place that shows its state.
+    if (view.table === null) context.selected = view.nodes[0].name;
+    context.suggestedCommand = isAsking ? null : (guide.next?.command ?? null);
+
     document.body.dataset.nodes = String(view.nodes.length);
-    slots(view, isAnswered && !isAsking);
-    client(view, hands);
-    fill(get("selected"), selection(view, hands));
-    fill(get("network"), network(view, hands));
-    ring(view, hands, voters, this.at < at);
-    // When a pile is gone, the keyboard continues at its receiver.
-    if (isGone && hasFocus) focus(selected.split(" ").at(-1));
-    Object.assign(this, { view, voters, at });
+    renderSlots(view, revealsChosen && !isAsking);
+    renderClient(view, context);
+    setChildren(byId("selected"), selectionPanel(view, context));
+    setChildren(byId("network"), networkPanel(view, context));
+    renderRing(view, context, { quorum, animatesStep: at > this.lastPosition });
+
+    // When the selected pile disappears, move the focus to its receiver.
+    if (isSelectionGone && hadFocus) focusInPicture(oldSelection.split(" ").at(-1));
+
+    this.view = view;
+    this.quorum = quorum;
+    this.lastPosition = at;
+    this.pictureFingerprint = "";
   }
 
-  /** Shows the nodes and the table while the clock runs. `motion.js` draws the messages then. @param {Answer} answer */
-  glance({ view, at }) {
-    const looks = JSON.stringify([
-      view.links,
-      view.client === null,
-      view.nodes.map((it) => [it.up, it.leads, it.is_taking_over, it.role, it.promised, it.disk.at(-1)?.synced]),
-    ]);
-    Object.assign(this, { view: { ...view, messages: [] }, voters: [], at });
-    this.hands.next = null;
+  /**
+   * Shows only the nodes and the table, while the clock runs. The messages are left to `motion.js`.
+   * @param {Answer} answer
+   */
+  showRunning({ view, at }) {
+    this.view = { ...view, messages: [] };
+    this.quorum = [];
+    this.lastPosition = at;
+    this.context.suggestedCommand = null;
+
     document.body.dataset.nodes = String(view.nodes.length);
-    slots(view, true);
-    if (this.view && looks !== this.looks) ring(this.view, this.hands, [], false);
-    else ground(view);
-    this.looks = looks;
+    renderSlots(view, true);
+
+    const fingerprint = fingerprintPicture(view);
+    if (fingerprint === this.pictureFingerprint) {
+      renderBackground(view);
+    } else {
+      renderRing(this.view, this.context);
+      this.pictureFingerprint = fingerprint;
+    }
   }
 
-  /** Shows the buttons of a node or a pile. After a key, the focus moves to them, and returns when they close.
-   * @param {string | null} what @param {Event} [event] */
-  select(what, event) {
-    const [before, hasFocus] = [this.hands.selected, get("selected").contains(document.activeElement)];
-    if (!this.view || what === before) return;
-    this.hands.selected = what;
-    fill(get("selected"), selection(this.view, this.hands));
+  /**
+   * Opens the panel for a node or a pile of messages. The keyboard focus moves into it, and back when it closes.
+   * @param {string | null} target A node, a link, or `null` to close the panel.
+   * @param {Event} [event] The click that made the selection.
+   */
+  select(target, event) {
+    const oldSelection = this.context.selected;
+    if (!this.view || target === oldSelection) return;
+
+    const panel = byId("selected");
+    const hadFocus = panel.contains(document.activeElement);
+    this.context.selected = target;
+    setChildren(panel, selectionPanel(this.view, this.context));
     this.redraw();
-    if (what === null && hasFocus) focus(before);
-    else if (event instanceof UIEvent && event.detail === 0) get("selected").querySelector("article")?.focus();
+
+    const isFromKeyboard = event instanceof UIEvent && event.detail === 0;
+    if (target === null && hadFocus) {
+      focusInPicture(oldSelection);
+    } else if (isFromKeyboard) {
+      panel.querySelector("article")?.focus();
+    }
   }
 
   redraw() {
-    if (this.view) ring(this.view, this.hands, this.voters, false);
-    this.painted();
+    if (this.view) renderRing(this.view, this.context, { quorum: this.quorum });
+    this.onRedraw();
   }
 }
 
+/**
+ * Whether `target` is a node, or a link with a pile of messages in the picture.
+ * @param {View} view
+ * @param {string} target
+ */
+function isSelectable(view, target) {
+  const hasPile = view.messages.some((message) => linkOf(message) === target && isNodeUp(view, message.to));
+  return hasPile || nodeNames(view).includes(target);
+}
+
+/**
+ * Serialises everything that affects how the nodes and links look.
+ * @param {View} view
+ */
+function fingerprintPicture(view) {
+  const nodes = view.nodes.map((node) => [
+    node.up,
+    node.leads,
+    node.is_taking_over,
+    node.role,
+    node.promised,
+    node.disk.at(-1)?.synced,
+  ]);
+  return JSON.stringify([view.links, view.client === null, nodes]);
+}
+
 /** @param {string | null | undefined} key */
-function focus(key) {
-  /** @type {HTMLElement | null} */ (get("ring").querySelector(`[data-key="${key}"]`))?.focus({ preventScroll: true });
+function focusInPicture(key) {
+  const element = byId("ring").querySelector(`[data-key="${key}"]`);
+  if (element instanceof HTMLElement) element.focus({ preventScroll: true });
 }

@@ -1,122 +1,205 @@
-// Elements from plain data, and what the browser remembers. Text always becomes a text node, so what a student types never becomes part of the page.
+// Creates and updates DOM elements. Strings always become text nodes, so a student's input is never parsed as HTML.
 
 /**
+ * `false`, `null` and `undefined` are skipped, so an optional child can be written as `condition && el(...)`.
  * @typedef {string | Node | false | null | undefined} Child
- * @param {string} tag
- * @param {Record<string, string | boolean | ((event: Event) => void)>} properties  A function is a listener, true an
- *   attribute without a value, and false no attribute.
- * @param {...(Child | Child[])} children
- * @returns {HTMLElement}
  */
-export function el(tag, properties = {}, ...children) {
+
+/**
+ * The text that `setText` last wrote, by element ID. It can't be read from the DOM, which the browser may translate.
+ * @type {Map<string, string>}
+ */
+const writtenTexts = new Map();
+
+/**
+ * Creates an HTML element.
+ * @template {keyof HTMLElementTagNameMap} Tag
+ * @param {Tag} tag
+ * @param {Record<string, string | boolean | ((event: Event) => void)>} attributes A function becomes an event listener.
+ *   `true` sets an attribute without a value, and `false` omits the attribute.
+ * @param {...(Child | Child[])} children
+ */
+export function el(tag, attributes = {}, ...children) {
   const element = document.createElement(tag);
-  for (const [name, value] of Object.entries(properties)) {
-    if (typeof value === "function") element.addEventListener(name, value);
-    else if (value !== false) element.setAttribute(name, value === true ? "" : value);
+  for (const [name, value] of Object.entries(attributes)) {
+    if (typeof value === "function") {
+      element.addEventListener(name, value);
+    } else if (value !== false) {
+      element.setAttribute(name, value === true ? "" : value);
+    }
   }
-  element.append(...present(children));
+
+  element.append(...flattenChildren(children));
   return element;
 }
 
-/** An element of SVG. @param {string} tag @param {Record<string, string | number>} attributes @param {...Node} children */
-export function shape(tag, attributes, ...children) {
+/**
+ * Creates an SVG element.
+ * @param {string} tag
+ * @param {Record<string, string | number>} attributes
+ * @param {...Node} children
+ */
+export function svgEl(tag, attributes, ...children) {
   const element = document.createElementNS("http://www.w3.org/2000/svg", tag);
-  for (const [name, value] of Object.entries(attributes)) element.setAttribute(name, String(value));
+  for (const [name, value] of Object.entries(attributes)) {
+    element.setAttribute(name, String(value));
+  }
+
   element.append(...children);
   return element;
 }
 
-/** The children that are there. @param {(Child | Child[])[]} children @returns {(string | Node)[]} */
-function present(children) {
-  return children.flat().flatMap((child) => (child === false || child === null || child === undefined ? [] : [child]));
+/**
+ * Joins CSS class names, skipping any that are `false`.
+ * @param {...(string | false)} names
+ */
+export function classNames(...names) {
+  return names.filter(Boolean).join(" ");
 }
 
-/** An element of the page. @param {string} id @returns {HTMLElement} */
-export function get(id) {
+/**
+ * Returns the element with this ID, and throws if there is none.
+ * @param {string} id
+ */
+export function byId(id) {
   const element = document.getElementById(id);
   if (!element) throw new Error(`cannot find the element #${id}`);
   return element;
 }
 
-/** The text last written into each element. The element itself can't tell, because a browser may have translated it.
- * @type {Map<string, string>} */
-const written = new Map();
-
-/** Writes a text, or the `children` that show it, unless the element already has it. Replacing a button's text between
- * press and release loses the click, and a screen reader announces every replacement.
- * @param {string} id @param {string} text @param {Child[]} [children] */
-export function label(id, text, children = [text]) {
-  if (written.get(id) === text) return;
-  written.set(id, text);
-  get(id).replaceChildren(...present(children.filter((child) => child !== "")));
+/** @param {string} id */
+export function inputById(id) {
+  return /** @type {HTMLInputElement} */ (byId(id));
 }
 
-/** The text that `label` last wrote into an element. @param {string} id */
-export const labelOf = (id) => written.get(id) ?? "";
-
-/** A number with its noun, such as “1 election” or “2 elections”. @param {number} count @param {string} what */
-export const counted = (count, what) => `${count} ${what}${count === 1 ? "" : "s"}`;
-
-/** Whether the student has asked for less motion. */
-export const prefersStill = () => Boolean(window.matchMedia?.("(prefers-reduced-motion: reduce)").matches);
-
-/** Calls `resized` when an element changes its size or, in a browser that can't report that, when the window does.
- * @param {string} id @param {() => void} resized */
-export function onResize(id, resized) {
-  if (typeof ResizeObserver === "function") new ResizeObserver(resized).observe(get(id));
-  else addEventListener("resize", resized);
+/** @param {string} id */
+export function selectById(id) {
+  return /** @type {HTMLSelectElement} */ (byId(id));
 }
 
-/** The list that the browser has stored under this key, if it can. @param {string} key @returns {string[]} */
-export function recall(key) {
-  try {
-    const list = JSON.parse(localStorage.getItem(key) ?? "[]");
-    return Array.isArray(list) ? list : [];
-  } catch {
-    return [];
+/**
+ * Marks a button as enabled or disabled. Unlike `disabled`, `aria-disabled` lets it keep the keyboard focus.
+ * @param {string} id
+ * @param {boolean} isEnabled
+ */
+export function setEnabled(id, isEnabled) {
+  byId(id).setAttribute("aria-disabled", String(!isEnabled));
+}
+
+/**
+ * Sets an element's text, but only if it has changed. Replacing a button's text between press and release loses the
+ * click, and a screen reader announces every replacement.
+ * @param {string} id
+ * @param {string} text
+ * @param {Child[]} [children] The same text with markup.
+ */
+export function setText(id, text, children = [text]) {
+  if (writtenTexts.get(id) === text) return;
+
+  writtenTexts.set(id, text);
+  byId(id).replaceChildren(...flattenChildren(children.filter((child) => child !== "")));
+}
+
+/**
+ * Returns the text that `setText` last wrote into an element.
+ * @param {string} id
+ */
+export function textOf(id) {
+  return writtenTexts.get(id) ?? "";
+}
+
+/**
+ * Replaces the children of `parent`, preserving typed text, open `<details>` and the focus. Old and new elements are
+ * matched by their `data-key` attribute.
+ * @param {HTMLElement} parent
+ * @param {...(Child | Child[])} children
+ */
+export function setChildren(parent, ...children) {
+  const restoreFocus = saveFocus(parent);
+  const oldElements = elementsByKey(parent);
+
+  parent.replaceChildren(...flattenChildren(children));
+
+  const newElements = elementsByKey(parent);
+  for (const [key, element] of newElements) {
+    copyUserState(oldElements.get(key), element);
+  }
+  restoreFocus?.(newElements);
+}
+
+/**
+ * Formats a count with its noun, such as "1 election" or "2 elections".
+ * @param {number} count
+ * @param {string} noun
+ */
+export function pluralise(count, noun) {
+  return `${count} ${noun}${count === 1 ? "" : "s"}`;
+}
+
+export function prefersReducedMotion() {
+  return Boolean(window.matchMedia?.("(prefers-reduced-motion: reduce)").matches);
+}
+
+/**
+ * Calls `listener` when an element is resized. Older browsers report only that the window is resized.
+ * @param {string} id
+ * @param {() => void} listener
+ */
+export function onResize(id, listener) {
+  if (typeof ResizeObserver === "function") {
+    new ResizeObserver(listener).observe(byId(id));
+  } else {
+    addEventListener("resize", listener);
   }
 }
 
-/** @param {string} key @param {string[]} list */
-export function remember(key, list) {
-  try {
-    localStorage.setItem(key, JSON.stringify(list));
-  } catch {
-    // A file without an address of its own can store nothing.
-  }
+/** @param {(Child | Child[])[]} children */
+function flattenChildren(children) {
+  return children.flat().filter((child) => child !== false && child !== null && child !== undefined);
 }
 
-/** Replaces the content of `parent`. What a student has typed or opened there stays. The focus stays on the element with
- * the same `data-key`. If there is none, the focus moves to the next item of the list, or to the part around it.
- * @param {HTMLElement} parent @param {...(Child | Child[])} children */
-export function fill(parent, ...children) {
-  const focused = parent.contains(document.activeElement) ? document.activeElement : null;
-  const near = [
-    focused,
-    focused?.closest("li")?.nextElementSibling?.querySelector("[data-key]"),
-    focused?.closest("[tabindex]"),
-  ];
-  // A tap must not scroll the page.
-  const preventScroll = !focused?.matches(":focus-visible");
-  const old = keyed(parent);
-  parent.replaceChildren(...present(children));
-  const now = keyed(parent);
-  for (const [key, element] of now) {
-    const before = old.get(key);
-    const isTyped = before instanceof HTMLInputElement && before.value !== before.defaultValue;
-    if (element instanceof HTMLInputElement && isTyped) element.value = before.value;
-    if (element instanceof HTMLDetailsElement && before instanceof HTMLDetailsElement) element.open = before.open;
-  }
-  if (!focused) return;
-  const around = focused.matches("summary") ? now.get(focused.closest("details")?.dataset.key ?? "") : null;
-  const again =
-    around?.querySelector("summary") ??
-    near.map((element) => element instanceof HTMLElement && now.get(element.dataset.key ?? "")).find(Boolean);
-  (again || get("next")).focus({ preventScroll });
-}
-
-/** The elements with a `data-key`. @param {HTMLElement} parent @returns {Map<string, HTMLElement>} */
-function keyed(parent) {
+/** @param {HTMLElement} parent */
+function elementsByKey(parent) {
   const elements = /** @type {NodeListOf<HTMLElement>} */ (parent.querySelectorAll("[data-key]"));
   return new Map([...elements].map((element) => [element.dataset.key ?? "", element]));
+}
+
+/**
+ * Copies what the student has typed or opened from an element to its replacement.
+ * @param {HTMLElement | undefined} from
+ * @param {HTMLElement} to
+ */
+function copyUserState(from, to) {
+  if (from instanceof HTMLInputElement && to instanceof HTMLInputElement && from.value !== from.defaultValue) {
+    to.value = from.value;
+  }
+  if (from instanceof HTMLDetailsElement && to instanceof HTMLDetailsElement) {
+    to.open = from.open;
+  }
+}
+
+/**
+ * If the focus is inside `parent`, returns a function that restores it among the new children. If the focused element
+ * is gone, the focus moves to the next list item, the surrounding panel or, failing those, the "Next step" button.
+ * @param {HTMLElement} parent
+ * @returns {((newElements: Map<string, HTMLElement>) => void) | null}
+ */
+function saveFocus(parent) {
+  const focused = document.activeElement;
+  if (!focused || !parent.contains(focused)) return null;
+
+  const nextItem = focused.closest("li")?.nextElementSibling?.querySelector("[data-key]");
+  const candidates = [focused, nextItem, focused.closest("[tabindex]")];
+  const details = focused.matches("summary") ? focused.closest("details") : null;
+  // Scroll only for keyboard users, because a tap must not move the page.
+  const preventScroll = !focused.matches(":focus-visible");
+
+  return (newElements) => {
+    /** @param {Element | null | undefined} element */
+    const replacementOf = (element) => newElements.get(element?.getAttribute("data-key") ?? "");
+
+    const summary = replacementOf(details)?.querySelector("summary");
+    const target = summary ?? candidates.map(replacementOf).find(Boolean) ?? byId("next");
+    target.focus({ preventScroll });
+  };
 }

@@ -1,43 +1,116 @@
-// The question that the student is asked, and the comments of a script.
+// Guides the student through a run by asking questions and explaining the last step.
 
-import { el, fill, get } from "./dom.js";
+import { byId, el, pluralise, setChildren, setText } from "./dom.js";
 
-/** @import { Answer, View } from "./run.js" */
+/** @import { Answer, Question } from "./types.js" */
 
-/** Shows a question, and a button for each answer. @param {string} text @param {string[]} answers @param {(answer: string) => void} answer */
-export function ask(text, answers, answer) {
-  fill(
-    get("question"),
-    el("span", { id: "asked" }, text),
-    answers.length > 0 &&
-      el(
-        "span",
-        { role: "group", tabindex: "-1", "aria-labelledby": "asked" },
-        answers.map((it) => el("button", { type: "button", click: () => answer(it), "data-key": `answer ${it}` }, it)),
-      ),
+const MAX_VISIBLE_REASONS = 4;
+const MAX_VISIBLE_EFFECTS = 4;
+
+/**
+ * Shows a question with a button for each option.
+ * @param {string} text
+ * @param {string[]} options
+ * @param {(option: string) => void} onPick
+ */
+export function askQuestion(text, options, onPick) {
+  const buttons = options.map((option) =>
+    el("button", { type: "button", "data-key": `answer ${option}`, click: () => onPick(option) }, option),
   );
-  get("verdict").textContent = "";
+  const buttonGroup = el("span", { role: "group", tabindex: "-1", "aria-labelledby": "asked" }, buttons);
+
+  setChildren(byId("question"), el("span", { id: "asked" }, text), buttons.length > 0 && buttonGroup);
+  byId("verdict").textContent = "";
 }
 
-/** Asks whether a value is chosen. Only the first answer counts, because the page then shows the votes.
- * @param {NonNullable<View["question"]>} question @param {boolean | null} isRight @param {(isRight: boolean) => void} answer */
-export function askWhetherChosen({ text, is_so: isSo, why }, isRight, answer) {
-  ask(text, isRight === null ? ["Yes", "No"] : [], (it) => answer(isSo === (it === "Yes")));
-  get("verdict").dataset.result = isRight ? "right" : "wrong";
-  if (isRight !== null)
-    get("verdict").textContent = `${isRight ? "Right" : "Not quite"}: ${isSo ? "yes" : "no"}. ${why}`;
+export function clearQuestion() {
+  askQuestion("", [], () => {});
 }
 
-/** The comments of the script: its introduction at the beginning, and then the last comment above the next step.
- * @param {Answer} answer */
-export function comment({ head, comments, at }) {
-  const introduction = head
-    .split("\n")
-    .filter((line) => line.startsWith("#"))
-    .map((line) => line.replace(/^#+\s*/, ""));
-  const paragraphs = introduction.join("\n").split(/\n{2,}/);
-  return [
-    ...(at === 0 ? paragraphs : []).map((text) => text !== "" && el("p", {}, text)),
-    el("p", {}, comments.slice(0, at + 1).findLast(Boolean) ?? ""),
-  ];
+/**
+ * Asks whether a value is chosen. The student gets only one guess, because the page then reveals the votes.
+ * @param {Question} question
+ * @param {boolean | null} wasCorrect The result of the guess, or `null` before it.
+ * @param {(isCorrect: boolean) => void} onGuess
+ */
+export function askWhetherChosen({ text, is_so: isChosen, why }, wasCorrect, onGuess) {
+  const hasGuessed = wasCorrect !== null;
+  const correctOption = isChosen ? "Yes" : "No";
+  askQuestion(text, hasGuessed ? [] : ["Yes", "No"], (option) => onGuess(option === correctOption));
+
+  const verdict = byId("verdict");
+  verdict.dataset.result = wasCorrect ? "right" : "wrong";
+  if (hasGuessed) {
+    verdict.textContent = `${wasCorrect ? "Right" : "Not quite"}: ${correctOption.toLowerCase()}. ${why}`;
+  }
+}
+
+/**
+ * Describes the protocol, what the last step did and why, and what to do next.
+ * @param {Answer} answer
+ */
+export function renderExplanation(answer) {
+  const { view, guide } = answer;
+  const hasBug = view.broken_rule !== null;
+  byId("about").textContent = hasBug ? `${view.about}. These nodes have a bug: ${view.broken_rule}.` : `${view.about}.`;
+  byId("about").classList.toggle("wrong", hasBug);
+
+  setText("hint", guide.hint);
+  setText("move", guide.hint);
+  renderComments(answer);
+  renderEffects(answer);
+  renderReasons(view.reasons);
+}
+
+/**
+ * Shows the script's last comment above the next command. Before the first step, it also shows the introduction.
+ * @param {Answer} answer
+ */
+function renderComments({ head, comments, at }) {
+  const headerComments = head.split("\n").filter((line) => line.startsWith("#"));
+  const introduction = headerComments.map((line) => line.replace(/^#+\s*/, "")).join("\n");
+  const introParagraphs = at === 0 ? introduction.split(/\n{2,}/).filter(Boolean) : [];
+  const latestComment = comments.slice(0, at + 1).findLast(Boolean) ?? "";
+
+  const paragraphs = [...introParagraphs, latestComment].map((text) => el("p", {}, text));
+  setChildren(byId("comment"), paragraphs);
+}
+
+/**
+ * Lists the last command and a few of its effects, violations first. The diagram shows the rest.
+ * @param {Answer} answer
+ */
+function renderEffects({ view, at, commands }) {
+  const effects = view.summary.length > 0 ? view.summary : view.effects;
+  const orderedEffects = [...effects.filter(isViolation), ...effects.filter((effect) => !isViolation(effect))];
+  const omittedCount = effects.length - MAX_VISIBLE_EFFECTS;
+
+  const items = orderedEffects.slice(0, MAX_VISIBLE_EFFECTS).map((effect) => {
+    const [kind, text] = effect.split(/\s+(.*)/s);
+    return el("li", { class: kind }, isViolation(effect) ? `✗ ${text} is violated` : text);
+  });
+  setChildren(
+    byId("effects"),
+    at > 0 && el("li", {}, el("code", {}, commands[at - 1])),
+    items,
+    omittedCount > 0 && el("li", {}, `and ${omittedCount} more`),
+  );
+}
+
+/** @param {string} effect */
+function isViolation(effect) {
+  return effect.startsWith("violates");
+}
+
+/**
+ * Shows the last few explanations, which say how the step ended, and collapses the earlier ones.
+ * @param {string[]} reasons
+ */
+function renderReasons(reasons) {
+  const items = reasons.map((reason) => el("li", {}, reason));
+  setText("reasons", reasons.slice(-MAX_VISIBLE_REASONS).join(""), items.slice(-MAX_VISIBLE_REASONS));
+
+  const earlierItems = items.slice(0, -MAX_VISIBLE_REASONS);
+  const summary = el("summary", {}, `${pluralise(earlierItems.length, "earlier explanation")} for this step`);
+  setChildren(byId("earlier"), earlierItems.length > 0 && el("details", {}, summary, el("ul", {}, earlierItems)));
 }

@@ -1,447 +1,505 @@
-// Connects the parts of the page: the run, the controls and the keyboard.
+// The page's entry point. It connects the run to the components that display it, and handles the toolbar.
+//
+// Data flows in one direction: a control asks `run` to change, `run` sends a request to the program, and `render` draws
+// the program's answer.
 
-import { inAddress } from "./address.js";
+import { parseHash } from "./address.js";
+import { BASIC_HEADER } from "./basic-lessons.js";
 import { Clock } from "./clock.js";
 import { Cluster } from "./cluster.js";
-import { el, fill, get, label, labelOf } from "./dom.js";
-import { draw } from "./drawing.js";
-import { ask, askWhetherChosen, comment } from "./guide.js";
-import { LESSONS, QUICK, lessons, linked } from "./lessons.js";
-import { CLUSTERS, LIVING } from "./living.js";
-import { offerPanels } from "./panels.js";
+import { renderDiagram } from "./diagram.js";
+import { byId, el, inputById, selectById, setChildren, setEnabled, setText, textOf } from "./dom.js";
+import { askWhetherChosen, clearQuestion, renderExplanation } from "./guide.js";
+import { costPanel, invariantsPanel } from "./invariants.js";
+import { setUpKeyboard } from "./keyboard.js";
+import { LESSONS, lessonForHash, openLessonDialog } from "./lessons.js";
+import { openNewRunDialog } from "./new-run.js";
+import { setUpPanelMenu } from "./panels.js";
+import { PRESETS, PRESET_TITLE } from "./presets.js";
 import { Run } from "./run.js";
-import { find } from "./search.js";
+import { openSearchDialog } from "./search.js";
+import { setUpSharing } from "./sharing.js";
 import { Splitter } from "./splitter.js";
-import { choose } from "./start.js";
-import { truth } from "./truth.js";
 import { Tutor } from "./tutor.js";
+import { isLeader } from "./view.js";
 
-/** @import { Answer, Timing } from "./run.js" */
+/** @import { OpenOptions } from "./run.js" */
+/** @import { Answer, Catalogue, Timing, View } from "./types.js" */
 
-const MOST_REASONS = 4;
+/** The space that the browser leaves below the sticky toolbar when it scrolls to a control, in pixels. */
+const TOOLBAR_CLEARANCE = 6;
 
-const position = /** @type {HTMLInputElement} */ (get("position"));
-const dialog = /** @type {HTMLDialogElement} */ (get("dialog"));
-const run = new Run(show, tell);
-const quiet = /** @type {HTMLInputElement} */ (get("quiet"));
-const clusters = /** @type {HTMLSelectElement} */ (get("clusters"));
+const dialog = /** @type {HTMLDialogElement} */ (byId("dialog"));
+const positionSlider = inputById("position");
+const presetMenu = selectById("clusters");
+
+const run = new Run(render, showMessage);
+const splitter = new Splitter(executeWithClock);
+
 /** @type {Clock} */
 const clock = new Clock(run, {
-  isBusy: () => cluster.hands.selected !== null || dialog.open,
-  end: () => tutor.end(run.lesson, run.answer),
-  changed: again,
-  go,
+  isBusy: () => cluster.context.selected !== null || dialog.open,
+  endTime: () => tutor.endTime(run.lesson, run.answer),
+  onTimingChange: rerender,
+  goTo,
 });
+
 /** @type {Tutor} */
-const tutor = new Tutor({ open, play, tell, clock });
+const tutor = new Tutor({ openRun, togglePlayback, showMessage, clock });
+
 /** @type {Cluster} */
 const cluster = new Cluster(
   {
-    act,
-    held: run.held,
-    hold: (/** @type {string} */ message) => void run.hold(message),
-    explain: (/** @type {string} */ why) => tell(`Not possible now: ${why}.`),
-    needs: (/** @type {string} */ command) =>
-      tutor.needs === null || command.split(" ").some((word) => tutor.needs?.includes(word)),
+    execute,
+    reject: (reason) => showMessage(`Not possible now: ${reason}.`),
+    isOffered: (command) => tutor.offers(command),
+    heldMessages: run.heldMessages,
+    toggleHold: (key) => void run.toggleHold(key),
   },
   () => clock.paint(),
 );
-const splitter = new Splitter(fault);
-/** Whether the student's last answer to "Is a value chosen now?" was right, and what the page showed at this moment.
- * @type {{ about: Answer | null, isRight: boolean }} */
-let guess = { about: null, isRight: false };
-/** @type {number | undefined} */
-let playing;
-/** The commands of the two buttons for faults. */
-let faults = { crash: "", restart: "" };
-/** What the page can offer. @type {import("./start.js").Start} */
-const start = await run.program.ask("start").catch((error) => {
-  label("hint", error.message);
+
+/**
+ * The student's last guess at "Is a value chosen now?". It counts only while `shownAnswer` is still on display.
+ * @type {{ shownAnswer: Answer | null, isCorrect: boolean }}
+ */
+let lastGuess = { shownAnswer: null, isCorrect: false };
+
+/** @type {number | undefined} Set while "Play" is stepping through the run. */
+let playbackTimer;
+
+/** The commands behind the "Crash the leader" and "Restart" buttons. */
+let faultCommands = { crash: "", restart: "" };
+
+/** @type {Catalogue} */
+const catalogue = await run.program.request("start").catch((error) => {
+  setText("hint", error.message);
   throw error;
 });
-/** Whether the nodes have the rule of a student, as with `cargo paxos lab play`. Then there are no lessons and no mutants. */
-const isOwn = start.rules.length === 0;
-for (const id of ["lessons", "living"]) get(id).hidden = isOwn;
 
-/** Whether the student's answer about this moment was right. `null` if there is none. */
-const guessed = () => (guess.about === run.answer ? guess.isRight : null);
+/** Whether the nodes run a student's own rule, as in `cargo paxos lab play`, which has no lessons or mutants. */
+const isLabMode = catalogue.rules.length === 0;
 
-/** Shows a message in place of what the last step did. @param {string} message */
-function tell(message) {
-  label("problem", ""); // a screen reader also announces a repeated message
-  label("problem", message);
+setUpButtons();
+setUpInputs();
+setUpPanelMenu(rerender);
+setUpSharing(run, dialog, { openRun, showMessage });
+setUpKeyboard(dialog);
+addEventListener("hashchange", followHash);
+await openInitialRun();
+
+// ---- Setup ----
+
+function setUpButtons() {
+  byId("lessons").hidden = isLabMode;
+  byId("living").hidden = isLabMode;
+
+  const handlersById = {
+    back: () => pauseOrStep(() => run.back()),
+    next: () => pauseOrStep(stepForward),
+    play: togglePlayback,
+    finish: finishRun,
+    run: toggleClock,
+    crash: () => executeWithClock([faultCommands.crash]),
+    restart: () => {
+      // Move the focus first, because the "Restart" button is about to disappear.
+      byId("run").focus();
+      executeWithClock([faultCommands.restart]);
+    },
+    first: () => tutor.startLesson(LESSONS[0]),
+    lessons: () => openLessonDialog(dialog, (lesson) => tutor.startLesson(lesson)),
+    living: () => openPreset(PRESETS[0].script),
+    new: () => openNewRunDialog(dialog, catalogue, openRun),
+  };
+
+  for (const [id, handler] of Object.entries(handlersById)) {
+    const button = byId(id);
+    button.addEventListener("click", () => {
+      if (button.getAttribute("aria-disabled") !== "true") handler();
+    });
+  }
 }
 
-/** A clock that runs goes on after the command. @param {string} command */
-function act(command) {
-  tutor.forget();
-  if (clock.isRunning) return fault([command]);
-  stop();
-  void run.act(clock.stamped(command), quiet.checked && !run.isTimed);
+function setUpInputs() {
+  const presetOptions = PRESETS.map(({ name, script }) => el("option", { value: script }, name));
+  setChildren(presetMenu, presetOptions);
+
+  presetMenu.addEventListener("change", () => openPreset(presetMenu.value));
+  positionSlider.addEventListener("input", () => goTo(Number(positionSlider.value)));
+  byId("all").addEventListener("change", rerender);
 }
 
-/** Adds commands, and lets the clock show what follows from them. @param {string[]} commands */
-function fault(commands) {
-  cluster.select(null);
-  clock.add(commands);
+// ---- Opening runs ----
+
+/** Opens the lesson or run in the URL, or else the script given on the command line, or else the first preset. */
+async function openInitialRun() {
+  const lesson = linkedLesson();
+  const linkedRun = parseHash(location.hash);
+  const savedTitle = history.state?.lesson ?? null;
+
+  if (lesson) {
+    await tutor.startLesson(lesson, { isLink: true });
+  } else if (linkedRun) {
+    await run.openLink(linkedRun, savedTitle);
+  } else if (catalogue.script === "") {
+    await openPreset(PRESETS[0].script, { isLink: true });
+  } else {
+    const isFirstLesson = !isLabMode && catalogue.script === LESSONS[0].script;
+    const title = savedTitle ?? (isFirstLesson ? LESSONS[0].title : null);
+    await run.open(catalogue.script, { lesson: title, isLink: true });
+  }
+
+  // A preset keeps running after a reload.
+  if (run.lesson === PRESET_TITLE) clock.start();
+
+  // If a link is too damaged to open, show its error above an empty run.
+  if (!run.answer) {
+    const problem = textOf("problem");
+    await run.open(catalogue.script || BASIC_HEADER, { isLink: true });
+    showMessage(problem);
+  }
 }
 
-/** Opens one of the clusters whose clock runs. @param {string} script */
-async function live(script, isLink = false) {
-  await open(script, { at: null, lesson: LIVING, isLink });
-  if (run.lesson === LIVING) clock.start();
+function followHash() {
+  const lesson = linkedLesson();
+  const linkedRun = parseHash(location.hash);
+
+  if (lesson) {
+    void tutor.startLesson(lesson, { isLink: true });
+  } else if (linkedRun) {
+    leaveRun(null);
+    void run.openLink(linkedRun, history.state?.lesson ?? null);
+  } else {
+    clock.pause();
+  }
 }
 
-/** Begins another run. @param {string} script @param {{ at?: number | null, lesson?: string | null, isLink?: boolean, timing?: Timing }} [how] */
-function open(script, how) {
-  leave(how?.timing ?? null);
-  return run.open(script, how);
+function linkedLesson() {
+  return isLabMode ? undefined : lessonForHash(location.hash);
 }
 
-/** Prepares the page for another run. @param {Timing | null} timing */
-function leave(timing) {
-  stop();
-  clock.reset(timing);
-  tutor.forget();
+/**
+ * @param {string} script
+ * @param {OpenOptions} [options]
+ */
+async function openPreset(script, options) {
+  await openRun(script, { ...options, at: null, lesson: PRESET_TITLE });
+  if (run.lesson === PRESET_TITLE) clock.start();
+}
+
+/**
+ * @param {string} script
+ * @param {OpenOptions} [options]
+ */
+function openRun(script, options) {
+  leaveRun(options?.timing ?? null);
+  return run.open(script, options);
+}
+
+/** @param {Timing | null} nextTiming The clock's settings for the next run. */
+function leaveRun(nextTiming) {
+  stopPlayback();
+  clock.reset(nextTiming);
+  tutor.clearPicks();
   cluster.select(null);
   scrollTo({ top: 0 });
 }
 
-/** @param {number} at */
-function go(at) {
-  stop();
-  void run.go(at);
-}
+// ---- Moving through a run ----
 
-/** Draws the last answer again. */
-function again() {
-  if (run.answer) show(run.answer);
-}
-
-/** @param {Answer} answer */
-function show(answer) {
-  const { view } = answer;
-  const isTimed = clock.isRunning || run.isTimed;
-  document.body.toggleAttribute("data-timed", isTimed);
-  // A tick that was under way at a pause has no more than a glance.
-  document.body.toggleAttribute("data-running", clock.isRunning || answer.isGlance === true);
-  document.body.toggleAttribute(
-    "data-calm",
-    isTimed && !("running" in document.body.dataset) && (run.lesson === null || run.lesson === LIVING),
-  );
-  const living =
-    run.lesson === LIVING ? CLUSTERS.find(({ script }) => script.startsWith(`${answer.head}\n`)) : undefined;
-  get("intro").hidden = !living;
-  if (living && clusters.value !== living.script) clusters.value = living.script;
-  label("invite", living?.says ?? "");
-  label("run", clock.isRunning ? "Pause" : "Run the clock");
-  get("run").setAttribute("aria-disabled", "false");
-  get("run").hidden = view.table === null;
-  const leader = view.nodes.find(({ name, up, leads }) => up && leads !== null && name === view.client?.node);
-  const down = view.nodes.find(({ up }) => !up);
-  faults = { crash: `crash ${leader?.name}`, restart: `restart ${down?.name}` };
-  get("hearts").hidden = view.client === null;
-  get("crash").hidden = !isTimed || view.client === null;
-  get("crash").setAttribute("aria-disabled", String(!leader));
-  get("restart").hidden = !isTimed || !down;
-  label("restart", `Restart ${down?.name ?? ""}`);
-  clock.show(answer);
-  if (clock.isRunning || answer.isGlance) {
-    if (!tutor.show(run.lesson, answer, null)) ask("", [], () => {});
-    cluster.glance(answer);
-  } else showAll(answer);
-  // A lesson shows only its own buttons.
-  splitter.show(isTimed && tutor.needs === null && 1 < view.nodes.length ? view : null, leader?.name);
-  clock.paint();
-}
-
-/** Draws all that a student needs to act by hand. @param {Answer} answer */
-function showAll(answer) {
-  const {
-    view,
-    at,
-    commands,
-    is_pending,
-    guide: { next, hint },
-  } = answer;
-  get("about").textContent =
-    view.broken_rule === null ? `${view.about}.` : `${view.about}. These nodes have a bug: ${view.broken_rule}.`;
-  get("about").classList.toggle("wrong", view.broken_rule !== null);
-  label("hint", hint);
-  label("move", hint);
-  position.max = String(commands.length);
-  position.value = String(at);
-  get("where").textContent = `${at} of ${commands.length}`;
-  const possible = {
-    back: at > 0,
-    next: next !== null,
-    play: next !== null,
-    finish: is_pending || at < commands.length,
-  };
-  for (const [id, isPossible] of Object.entries(possible)) get(id).setAttribute("aria-disabled", String(!isPossible));
-  label("next", next?.text ?? "Next step");
-  for (const id of ["reasons", "hint", "effects"])
-    get(id).setAttribute("aria-live", playing === undefined ? "polite" : "off");
-  fill(get("comment"), comment(answer));
-  fill(get("effects"), effects(answer));
-  showReasons(view.reasons);
-  get("heartbeats").hidden = view.client === null || run.isTimed;
-  judge(answer);
-  cluster.show(
-    answer,
-    (guessed() !== null && view.chosen?.at(-1)?.voters) || [],
-    "unseen" in document.body.dataset,
-    seen(answer) === Infinity,
-  );
-  // The focus must not leave the page's bar before the browser can see the part that the student works on.
-  document.documentElement.style.scrollPaddingTop = `${get("now").offsetHeight + 6}px`;
-  // The drawing of a long run is slow, so the browser shows the rest first.
-  requestAnimationFrame(() => setTimeout(() => answer === run.answer && draw(get("paper"), answer, seen(answer), go)));
-}
-
-/** One step can have many reasons. The last ones say how it has ended. @param {string[]} reasons */
-function showReasons(reasons) {
-  const [earlier, last] = [reasons.slice(0, -MOST_REASONS), reasons.slice(-MOST_REASONS)].map((some) =>
-    some.map((reason) => el("li", {}, reason)),
-  );
-  label("reasons", reasons.slice(-MOST_REASONS).join(""), last);
-  fill(
-    get("earlier"),
-    earlier.length > 0 &&
-      el(
-        "details",
-        {},
-        el(
-          "summary",
-          {},
-          `${earlier.length} earlier ${earlier.length === 1 ? "explanation" : "explanations"} for this step`,
-        ),
-        el("ul", {}, earlier),
-      ),
-  );
-}
-
-/** The height of the drawing down to which it can show which values are chosen. In a lesson, this is a part of the task.
- * @param {Answer} answer */
-function seen({ view }) {
-  if (guessed() !== null || run.isTimed || tutor.picked !== null || !view.question?.is_open) return Infinity;
-  return run.lesson === null ? (view.ends[(view.question.since ?? view.ends.length) - 2] ?? 0) : 0;
-}
-
-/** Shows what the student still has to do, and the facts about the whole cluster. @param {Answer} answer */
-function judge(answer) {
-  const { view } = answer;
-  if (!tutor.show(run.lesson, answer, guessed())) {
-    if (view.question?.is_open && !run.isTimed) {
-      askWhetherChosen(view.question, guessed(), (isRight) => {
-        guess = { about: answer, isRight };
-        show(answer);
-      });
-    } else ask("", [], () => {});
+/**
+ * Executes the student's command. If the clock is running, it keeps running.
+ * @param {string} command
+ */
+function execute(command) {
+  tutor.clearPicks();
+  if (clock.isRunning) {
+    executeWithClock([command]);
+  } else {
+    stopPlayback();
+    appendCommand(command);
   }
-  const search = () => {
-    stop();
-    void find(dialog, answer, (script) => void open(script).then(play));
-  };
-  // The searches for the log of the labs are in their judge, which the page does not contain.
-  const canSearch = !isOwn && view.protocol !== "lab";
-  fill(
-    get("truth"),
-    truth(view, guessed() !== null || run.isTimed || !view.question?.is_open, go, canSearch ? search : null),
-  );
 }
 
-/** What the last step did, in a few lines. The drawing shows the rest. @param {Answer} answer */
-function effects({ view, at, commands }) {
-  const most = 4;
-  const isBroken = (/** @type {string} */ effect) => Number(effect.startsWith("violates"));
-  const all = view.summary.length > 0 ? view.summary : view.effects;
-  const lines = [...all]
-    .sort((one, other) => isBroken(other) - isBroken(one))
-    .slice(0, most)
-    .map((effect) => {
-      const [kind, text] = effect.split(/\s+(.*)/s);
-      return el("li", { class: kind }, isBroken(effect) ? `✗ ${text} is violated` : text);
-    });
-  return [
-    at > 0 && el("li", {}, el("code", {}, commands[at - 1])),
-    ...lines,
-    all.length > most && el("li", {}, `and ${all.length - most} more`),
-  ];
+/**
+ * Executes commands and runs the clock to show their consequences.
+ * @param {string[]} commands
+ */
+function executeWithClock(commands) {
+  cluster.select(null);
+  clock.enqueue(commands);
 }
 
-function nextStep() {
-  if (run.waiting > 0 || !run.answer) return;
-  const {
-    at,
-    commands,
-    guide: { next },
-  } = run.answer;
-  if (!next) return stop();
-  void (at < commands.length
-    ? run.go(at + 1)
-    : run.act(clock.stamped(next.command, next.at), quiet.checked && !run.isTimed));
+/**
+ * @param {string} command
+ * @param {number | null} [time] When the clock has scheduled the command.
+ */
+function appendCommand(command, time) {
+  const deliversHeartbeats = inputById("quiet").checked && !run.isTimed;
+  void run.append(clock.withTimestamp(command, time), deliversHeartbeats);
 }
 
-/** The caller shows another answer afterwards. */
-function stop() {
-  clock.halt();
-  clearTimeout(playing);
-  playing = undefined;
-  get("play").setAttribute("aria-pressed", "false");
+/** @param {number} position */
+function goTo(position) {
+  stopPlayback();
+  void run.goTo(position);
+}
+
+/** Applies the script's next command or, at the end of the script, the suggested one. */
+function stepForward() {
+  if (run.pendingRequests > 0 || !run.answer) return;
+
+  const { at, guide } = run.answer;
+  if (!guide.next) {
+    stopPlayback();
+  } else if (run.isAtEnd) {
+    appendCommand(guide.next.command, guide.next.at);
+  } else {
+    void run.goTo(at + 1);
+  }
+}
+
+/**
+ * Handles "Back" and "Next step". While the clock is running, they only pause it.
+ * @param {() => void} step
+ */
+function pauseOrStep(step) {
+  if (clock.isRunning) {
+    clock.pause();
+  } else {
+    stopPlayback();
+    step();
+  }
+}
+
+function finishRun() {
+  if (run.isTimed) return;
+
+  stopPlayback();
+  void run.finish();
 }
 
 function toggleClock() {
-  if (clock.isRunning) return clock.pause();
-  stop();
-  cluster.select(null);
-  clock.start();
-}
-
-function play() {
-  if (run.isTimed) return toggleClock();
-  if (playing !== undefined) return stop();
-  const { at, commands } = run.answer ?? { at: 0, commands: [] };
-  // A run that has a future is played to its end. Otherwise the next steps are the suggested ones.
-  const isReplay = at < commands.length;
-  const step = () => {
-    playing = window.setTimeout(step, Number(/** @type {HTMLSelectElement} */ (get("speed")).value));
-    if (isReplay && run.answer?.at === run.answer?.commands.length) stop();
-    else nextStep();
-  };
-  get("play").setAttribute("aria-pressed", "true");
-  step();
-}
-
-/** @param {string} text @param {string} what @param {string} [note] */
-async function copy(text, what, note = "") {
-  try {
-    await navigator.clipboard.writeText(text);
-    tell(`${what} has been copied to the clipboard. ${note}`);
-  } catch {
-    const field = /** @type {HTMLTextAreaElement} */ (
-      el("textarea", { readonly: true, rows: "12", "aria-labelledby": "dialog-title" }, text)
-    );
-    fill(
-      dialog,
-      el("h2", { id: "dialog-title" }, what),
-      el("p", {}, `This browser doesn't let the page use the clipboard, so copy the text below by hand. ${note}`),
-      field,
-      el("button", { type: "button", click: () => dialog.close() }, "Close"),
-    );
-    dialog.showModal();
-    field.select();
+  if (clock.isRunning) {
+    clock.pause();
+  } else {
+    stopPlayback();
+    cluster.select(null);
+    clock.start();
   }
 }
 
-/** Who cannot open a link to this page. */
-const isOnlyHere = location.protocol === "file:" || /^(localhost|127\..*|\[::1\])$/.test(location.hostname);
-const file = /** @type {HTMLInputElement} */ (get("file"));
-file.addEventListener("change", async () => {
-  const script = await file.files?.[0]?.text();
-  file.value = ""; // the same file can be opened again
-  if (script !== undefined) void open(script);
-});
-
-const buttons = {
-  back: () => {
-    if (clock.isRunning) return clock.pause();
-    stop();
-    void run.back();
-  },
-  next: () => {
-    if (clock.isRunning) return clock.pause();
-    stop();
-    nextStep();
-  },
-  play,
-  run: toggleClock,
-  crash: () => fault([faults.crash]),
-  restart: () => {
-    get("run").focus(); // this button is about to disappear
-    fault([faults.restart]);
-  },
-  first: () => void tutor.learn(LESSONS[0]),
-  living: () => void live(CLUSTERS[0].script),
-  finish: () => {
-    if (run.isTimed) return;
-    stop();
-    void run.finish();
-  },
-  lessons: () => lessons(dialog, (lesson) => tutor.learn(lesson)),
-  open: () => file.click(),
-  new: () => choose(dialog, start, (script) => void open(script)),
-  copy: () => void copy(run.text, "The script"),
-  test: () =>
-    void run.program.ask({ test: { script: run.text } }).then(
-      (text) => copy(text, "The script with the effects of each step"),
-      (error) => tell(error.message),
-    ),
-  link: () =>
-    void copy(
-      new URL(run.hash, location.href).href,
-      "The link",
-      isOnlyHere
-        ? "It opens only on this machine. To share the run, use “Copy script” and send the script instead."
-        : "",
-    ),
-};
-for (const [id, click] of Object.entries(buttons)) {
-  get(id).addEventListener("click", () => get(id).getAttribute("aria-disabled") !== "true" && click());
+function togglePlayback() {
+  if (run.isTimed) {
+    toggleClock();
+  } else if (playbackTimer === undefined) {
+    startPlayback();
+  } else {
+    stopPlayback();
+  }
 }
-// The browser does not scroll to a control that is only partly behind the bar.
-document.addEventListener(
-  "keyup",
-  ({ key }) => key === "Tab" && document.querySelector("main :focus")?.scrollIntoView({ block: "nearest" }),
-);
-get("all").addEventListener("change", again);
-offerPanels(again);
-fill(
-  clusters,
-  CLUSTERS.map(({ name, script }) => el("option", { value: script }, name)),
-);
-clusters.addEventListener("change", () => void live(clusters.value));
-// The menu closes after each click, also after one on its buttons.
-document.addEventListener(
-  "click",
-  ({ target }) => target !== get("share").firstElementChild && get("share").removeAttribute("open"),
-);
-position.addEventListener("input", () => go(Number(position.value)));
-window.addEventListener("hashchange", () => {
-  const [lesson, wanted] = [!isOwn && linked(location.hash), inAddress(location.hash)];
-  if (lesson) void tutor.learn(lesson, true);
-  else if (wanted) {
-    leave(null);
-    void run.follow(wanted, history.state?.lesson ?? null);
-  } else clock.pause();
-});
 
-// No key is a letter: a student who controls the browser by voice could press letters by mistake.
-const keys = new Map([
-  ["ArrowLeft", "back"],
-  ["ArrowRight", "next"],
-  ["Shift+ArrowRight", "play"],
-  ["Shift+ArrowDown", "finish"],
-]);
-document.addEventListener("keydown", (event) => {
-  const isOther =
-    event.target instanceof HTMLElement && event.target.closest("input, select, textarea, #paper, #slots");
-  const pressed = keys.get(`${event.shiftKey ? "Shift+" : ""}${event.key}`);
-  if (!pressed || isOther || dialog.open || event.ctrlKey || event.metaKey || event.altKey) return;
-  event.preventDefault();
-  get(pressed).click();
-});
+/** Replays the rest of the script. If there is none, it plays the suggested steps instead. */
+function startPlayback() {
+  const isReplay = !run.isAtEnd;
+  const step = () => {
+    playbackTimer = window.setTimeout(step, Number(selectById("speed").value));
+    if (isReplay && run.isAtEnd) {
+      stopPlayback();
+    } else {
+      stepForward();
+    }
+  };
 
-const wanted = inAddress(location.hash) ?? { script: start.script, at: 0, damage: null };
-const first = location.hash === "" && !isOwn && start.script === LESSONS[0].script ? LESSONS[0].title : null;
-const lesson = !isOwn && linked(location.hash);
-if (lesson) await tutor.learn(lesson, true);
-else if (wanted.script === "" && location.hash === "") await live(CLUSTERS[0].script, true);
-else await run.follow(wanted, history.state?.lesson ?? first);
-if (run.lesson === LIVING) clock.start(); // after a reload
-// A damaged link shows its problem, and an empty board.
-if (!run.answer) {
-  const problem = labelOf("problem");
-  await run.open(start.script || QUICK, { isLink: true });
-  tell(problem);
+  byId("play").setAttribute("aria-pressed", "true");
+  step();
+}
+
+/** Stops both "Play" and the clock, without redrawing the page. */
+function stopPlayback() {
+  clock.halt();
+  clearTimeout(playbackTimer);
+  playbackTimer = undefined;
+  byId("play").setAttribute("aria-pressed", "false");
+}
+
+// ---- Rendering ----
+
+/** @param {Answer} answer */
+function render(answer) {
+  const { view } = answer;
+  const isTimed = clock.isRunning || run.isTimed;
+  // A tick that was in progress when the clock paused still returns only a partial answer.
+  const isRunning = clock.isRunning || answer.isPartial === true;
+  const isInLesson = run.lesson !== null && run.lesson !== PRESET_TITLE;
+
+  // The style sheet uses these attributes to decide which panels to show.
+  document.body.toggleAttribute("data-timed", isTimed);
+  document.body.toggleAttribute("data-running", isRunning);
+  document.body.toggleAttribute("data-calm", isTimed && !isRunning && !isInLesson);
+
+  renderPresetIntro(answer);
+  renderClockButtons(view, isTimed);
+  clock.show(answer);
+
+  if (isRunning) {
+    const isLessonAsking = tutor.show(run.lesson, answer, null);
+    if (!isLessonAsking) clearQuestion();
+    cluster.showRunning(answer);
+  } else {
+    renderStopped(answer);
+  }
+
+  const canPartition = isTimed && tutor.neededControls === null && view.nodes.length > 1;
+  splitter.show(canPartition ? view : null, newestLeader(view)?.name);
+  clock.paint();
+}
+
+function rerender() {
+  if (run.answer) render(run.answer);
+}
+
+/** @param {Answer} answer */
+function renderPresetIntro({ head }) {
+  const preset = run.lesson === PRESET_TITLE ? PRESETS.find(({ script }) => script.startsWith(`${head}\n`)) : undefined;
+
+  byId("intro").hidden = !preset;
+  setText("invite", preset?.invitation ?? "");
+  if (preset && presetMenu.value !== preset.script) presetMenu.value = preset.script;
+}
+
+/**
+ * @param {View} view
+ * @param {boolean} isTimed
+ */
+function renderClockButtons(view, isTimed) {
+  setText("run", clock.isRunning ? "Pause" : "Run the clock");
+  setEnabled("run", true);
+  byId("run").hidden = view.table === null;
+  byId("hearts").hidden = view.client === null;
+
+  const leader = newestLeader(view);
+  byId("crash").hidden = !isTimed || view.client === null;
+  setEnabled("crash", leader !== undefined);
+
+  const crashedNode = view.nodes.find((node) => !node.up);
+  byId("restart").hidden = !isTimed || !crashedNode;
+  setText("restart", `Restart ${crashedNode?.name ?? ""}`);
+
+  faultCommands = { crash: `crash ${leader?.name}`, restart: `restart ${crashedNode?.name}` };
+}
+
+/**
+ * Draws everything that the student needs for stepping by hand.
+ * @param {Answer} answer
+ */
+function renderStopped(answer) {
+  const { view } = answer;
+
+  // A screen reader can't keep up with "Play".
+  for (const id of ["reasons", "hint", "effects"]) {
+    byId(id).setAttribute("aria-live", playbackTimer === undefined ? "polite" : "off");
+  }
+
+  renderStepControls(answer);
+  renderExplanation(answer);
+  renderQuestion(answer);
+  renderInvariants(answer);
+
+  const latestQuorum = view.chosen?.at(-1)?.voters ?? [];
+  cluster.show(answer, {
+    quorum: guessResult() === null ? [] : latestQuorum,
+    isAsking: tutor.isAwaitingPick,
+    revealsChosen: revealedHeight(view) === Infinity,
+  });
+  document.documentElement.style.scrollPaddingTop = `${byId("now").offsetHeight + TOOLBAR_CLEARANCE}px`;
+
+  // The diagram of a long run is slow to draw, so let the browser paint everything else first.
+  const drawDiagram = () => {
+    if (answer === run.answer) renderDiagram(answer, revealedHeight(view), goTo);
+  };
+  requestAnimationFrame(() => setTimeout(drawDiagram));
+}
+
+/** @param {Answer} answer */
+function renderStepControls({ view, at, commands, guide, is_pending: isPending }) {
+  positionSlider.max = String(commands.length);
+  positionSlider.value = String(at);
+  byId("where").textContent = `${at} of ${commands.length}`;
+
+  setEnabled("back", at > 0);
+  setEnabled("next", guide.next !== null);
+  setEnabled("play", guide.next !== null);
+  setEnabled("finish", isPending || at < commands.length);
+  setText("next", guide.next?.text ?? "Next step");
+  byId("heartbeats").hidden = view.client === null || run.isTimed;
+}
+
+/**
+ * Shows the lesson and its question, or else asks whether a value is chosen.
+ * @param {Answer} answer
+ */
+function renderQuestion(answer) {
+  const isLessonAsking = tutor.show(run.lesson, answer, guessResult());
+  if (isLessonAsking) return;
+
+  const { question } = answer.view;
+  if (!question?.is_open || run.isTimed) {
+    clearQuestion();
+    return;
+  }
+
+  askWhetherChosen(question, guessResult(), (isCorrect) => {
+    lastGuess = { shownAnswer: answer, isCorrect };
+    render(answer);
+  });
+}
+
+/** @param {Answer} answer */
+function renderInvariants(answer) {
+  const { view } = answer;
+  const search = () => {
+    stopPlayback();
+    void openSearchDialog(dialog, answer, (script) => openRun(script).then(togglePlayback));
+  };
+
+  // The searches for the labs' log belong to the grader, which isn't part of the page.
+  const canSearch = !isLabMode && view.protocol !== "lab";
+  const invariants = invariantsPanel(view, goTo, canSearch ? search : null);
+  setChildren(byId("truth"), invariants, costPanel(view, !isAwaitingGuess(view)));
+}
+
+/** @param {string} message */
+function showMessage(message) {
+  // Clear the text first, so that a screen reader also announces a repeated message.
+  setText("problem", "");
+  setText("problem", message);
+}
+
+/** @param {View} view */
+function newestLeader(view) {
+  return view.nodes.find((node) => isLeader(node) && node.name === view.client?.node);
+}
+
+/** Returns whether the student's guess about the current position was correct, or `null` if there is none. */
+function guessResult() {
+  return lastGuess.shownAnswer === run.answer ? lastGuess.isCorrect : null;
+}
+
+/** @param {View} view */
+function isAwaitingGuess(view) {
+  return Boolean(view.question?.is_open) && !run.isTimed && guessResult() === null;
+}
+
+/**
+ * Returns how far down the diagram may show which values are chosen, without giving away an answer.
+ * @param {View} view
+ */
+function revealedHeight(view) {
+  if (!isAwaitingGuess(view) || tutor.currentPick !== null) return Infinity;
+  // In a lesson, working out what is chosen is part of the task.
+  if (run.lesson !== null) return 0;
+
+  const decisiveIndex = (view.question?.since ?? view.ends.length) - 1;
+  return view.ends[decisiveIndex - 1] ?? 0;
 }

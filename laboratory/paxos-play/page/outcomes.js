@@ -1,137 +1,226 @@
-// What came of a student's pick. Each function reads the facts of the run, and returns `null` if they do not show its outcome.
+// Describes what came of a student's pick in a quiz. Each exported function looks for one outcome in the finished run.
+// It returns a sentence about that outcome, or `null` if the run doesn't show it.
 
-/** @import { Answer, View } from "./run.js" */
+import { isLeader, violatedInvariants } from "./view.js";
 
-/** @param {string[]} words */
-const list = (words) => new Intl.ListFormat("en-GB").format(words);
-/** @param {string | null} value */
-const named = (value) => (value?.startsWith("members ") ? "the membership change" : value);
-/** @param {View} view */
-const columns = (view) => view.table?.columns ?? [];
-/** @param {View} view @param {string} invariant */
-const breaks = (view, invariant) =>
-  view.invariants.some(({ name, broken_by: by }) => name === invariant && by !== null);
+/** @import { Answer, Member, View } from "./types.js" */
 
-/** @param {Answer} answer */
-export function twoChosen({ view: { chosen } }) {
-  for (const one of chosen ?? []) {
-    const other = chosen?.find(({ slot, value }) => slot === one.slot && value !== one.value);
-    if (other)
-      return `Now ${one.value} and ${other.value} are both chosen${one.slot === null ? "" : ` in ${one.slot}`}.`;
+/**
+ * Two different values are chosen in the same slot.
+ * @param {Answer} answer
+ */
+export function twoChosen({ view }) {
+  const chosen = view.chosen ?? [];
+  for (const { slot, value } of chosen) {
+    const rival = chosen.find((other) => other.slot === slot && other.value !== value);
+    if (!rival) continue;
+
+    const slotSuffix = slot === null ? "" : ` in ${slot}`;
+    return `Now ${value} and ${rival.value} are both chosen${slotSuffix}.`;
   }
   return null;
 }
 
-/** Two leaders disagree about the voters of a slot. `view.chosen` counts only the true voters, so this reads the table.
- * @param {Answer} answer @param {string[][]} groups  The old voters and the new ones. */
-export function twoQuorums({ view }, groups) {
-  // A leader also votes if it is no voter, but it does not count this vote.
-  const counted = (/** @type {string[]} */ nodes) =>
-    groups.flatMap((voters) => {
-      const voted = voters.filter((node) => nodes.includes(node));
-      return 2 * voted.length > voters.length ? voted : [];
-    });
-  for (const { slot, cells } of columns(view)) {
-    const values = [...new Set(cells.flatMap(({ learned }) => learned ?? []))];
-    // The disk also has the votes that a node has replaced.
-    const [one, other] = values
-      .map((value) =>
-        view.nodes
-          .filter(({ disk }) =>
-            disk.some(({ text }) => text.startsWith("Accepted ") && text.endsWith(` ${slot} ${value}`)),
-          )
-          .map(({ name }) => name),
-      )
-      .map(counted)
+/**
+ * Two leaders disagree about a slot's voters, and each has found a quorum for its own value. This reads the table,
+ * because `view.chosen` counts only the slot's true voters.
+ * @param {Answer} answer
+ * @param {string[][]} voterSets The old voters and the new ones.
+ */
+export function disjointQuorums({ view }, voterSets) {
+  for (const { slot, cells } of columnsOf(view)) {
+    const values = [...new Set(cells.flatMap((cell) => cell.learned ?? []))];
+    const [first, second] = values
+      .map((value) => majoritiesAmong(nodesThatVoted(view, slot, value), voterSets))
       .filter((quorum) => quorum.length > 0);
-    if (other && !one.some((node) => other.includes(node))) {
-      return `In ${slot}, ${list(one)} chose ${named(values[0])}, but ${list(other)} chose ${named(values[1])}: the two quorums don't intersect.`;
-    }
+    if (!second || first.some((node) => second.includes(node))) continue;
+
+    const firstChoice = `${formatList(first)} chose ${describeValue(values[0])}`;
+    const secondChoice = `${formatList(second)} chose ${describeValue(values[1])}`;
+    return `In ${slot}, ${firstChoice}, but ${secondChoice}: the two quorums don't intersect.`;
   }
   return null;
 }
 
-/** @param {Answer} answer */
-export function stuck({ view, is_pending: isPending }) {
-  const leader = view.nodes.findIndex(({ up, leads }) => up && leads !== null);
-  const [hole, ...later] = columns(view)
-    .map(({ slot, cells }) => ({ slot, ...cells[leader] }))
-    .filter((cell) => !cell.is_delivered);
-  const waiting = later.flatMap(({ learned }) => learned ?? []).filter((value) => value !== "no-op");
-  return isPending || waiting.length === 0
-    ? null
-    : `${list(waiting)} ${waiting.length === 1 ? "is" : "are"} chosen but can't be executed, because the leader never fills ${hole.slot}.`;
+/**
+ * Chosen commands can't be executed, because the leader has left a gap before them.
+ * @param {Answer} answer
+ */
+export function logStuck({ view, is_pending: isPending }) {
+  const leaderIndex = view.nodes.findIndex(isLeader);
+  const leaderLog = columnsOf(view).map(({ slot, cells }) => ({ slot, ...cells[leaderIndex] }));
+  const [gap, ...laterCells] = leaderLog.filter((cell) => !cell.is_delivered);
+  const blocked = laterCells.flatMap((cell) => cell.learned ?? []).filter((value) => value !== "no-op");
+  if (isPending || blocked.length === 0) return null;
+
+  const verb = blocked.length === 1 ? "is" : "are";
+  return `${formatList(blocked)} ${verb} chosen but can't be executed, because the leader never fills ${gap.slot}.`;
 }
 
-/** @param {Answer} answer */
+/**
+ * The first two running nodes have different texts, and not merely because one of them is behind.
+ * @param {Answer} answer
+ */
 export function textsDiffer({ view }) {
-  const [one, other] = view.nodes.filter(({ up }) => up);
-  // A node that is only behind has executed fewer slots, and has the beginning of the other text.
-  const last = (/** @type {typeof one} */ node) =>
-    columns(view).findLastIndex(({ cells }) => cells[view.nodes.indexOf(node)].is_delivered);
-  return last(one) === last(other) && one.text !== other.text
-    ? `After executing up to the same slot, ${one.name} has the text “${one.text}”, but ${other.name} has “${other.text}”.`
-    : null;
+  const [first, second] = view.nodes.filter((node) => node.up);
+  if (first.text === second.text || lastExecutedColumn(view, first) !== lastExecutedColumn(view, second)) return null;
+
+  return (
+    `After executing up to the same slot, ${first.name} has the text “${first.text}”, ` +
+    `but ${second.name} has “${second.text}”.`
+  );
 }
 
-/** The first node has learned another value in a slot than a node of the other side. @param {Answer} answer */
+/**
+ * The first node and a node on the other side of a partition have learned different values in one slot.
+ * @param {Answer} answer
+ */
 export function sidesDiffer({ view }) {
-  for (const { slot, cells } of columns(view)) {
-    const [{ learned: one }] = cells;
-    const other = cells.findIndex(({ learned }) => one !== null && learned !== null && learned !== one);
-    if (other >= 0)
-      return `In ${slot}, ${view.nodes[0].name} has executed ${one}, but ${view.nodes[other].name} has executed ${cells[other].learned}.`;
+  for (const { slot, cells } of columnsOf(view)) {
+    const value = cells[0].learned;
+    const rivalIndex = cells.findIndex(({ learned }) => learned !== null && learned !== value);
+    if (value === null || rivalIndex < 0) continue;
+
+    return (
+      `In ${slot}, ${view.nodes[0].name} has executed ${value}, ` +
+      `but ${view.nodes[rivalIndex].name} has executed ${cells[rivalIndex].learned}.`
+    );
   }
   return null;
 }
 
-/** The last command was sent to two nodes, and only the second one has answered. @param {Answer} answer */
-export function answeredLate({ view }) {
-  const last = view.client?.calls.at(-1);
-  const first = view.client?.calls.find(({ what, answer }) => what === last?.what && answer === null);
-  return first && last?.answer
-    ? `${first.node} never responded to ${last.what}. After the partition healed, ${last.node} responded with “${last.answer}”.`
-    : null;
+/**
+ * The last command was sent to two nodes, and only the second has responded.
+ * @param {Answer} answer
+ */
+export function retrySucceeded({ view }) {
+  const retry = view.client?.calls.at(-1);
+  const original = view.client?.calls.find((call) => call.what === retry?.what && call.answer === null);
+  if (!original || !retry?.answer) return null;
+
+  return (
+    `${original.node} never responded to ${retry.what}. ` +
+    `After the partition healed, ${retry.node} responded with “${retry.answer}”.`
+  );
 }
 
-/** @param {Answer} answer */
+/**
+ * The client's only command has appended its letter twice.
+ * @param {Answer} answer
+ */
 export function executedTwice({ view }) {
-  const [, letter] = /^(.)\1$/.exec(view.client?.calls.at(-1)?.answer ?? "") ?? [];
-  return letter ? `The client wanted one ${letter}, but the text is “${letter}${letter}”.` : null;
+  const text = view.client?.calls.at(-1)?.answer ?? "";
+  const isDoubled = text.length === 2 && text[0] === text[1];
+  return isDoubled ? `The client wanted one ${text[0]}, but the text is “${text}”.` : null;
 }
 
-/** @param {Answer} answer */
-export function oldValue({ view }) {
-  const [read, write] = [true, false].map((isRead) => view.client?.calls.findLast((call) => call.is_read === isRead));
-  return read && write && breaks(view, "FreshReads")
-    ? `${read.node} returned the stale text “${read.answer}” after ${write.node} had responded to a write with “${write.answer}”.`
-    : null;
+/**
+ * A read has missed a write that completed before it.
+ * @param {Answer} answer
+ */
+export function staleRead({ view }) {
+  const read = view.client?.calls.findLast((call) => call.is_read);
+  const write = view.client?.calls.findLast((call) => !call.is_read);
+  const isStale = violatedInvariants(view).some(({ name }) => name === "FreshReads");
+  if (!read || !write || !isStale) return null;
+
+  return (
+    `${read.node} returned the stale text “${read.answer}” ` +
+    `after ${write.node} had responded to a write with “${write.answer}”.`
+  );
 }
 
-/** @param {Answer} answer */
-export function readRefused({ view }) {
+/**
+ * The last read has failed.
+ * @param {Answer} answer
+ */
+export function readRejected({ view }) {
   const read = view.client?.calls.findLast((call) => call.is_read);
   return read?.failure ? `${read.node} has rejected the read.` : null;
 }
 
-/** All nodes that are up have the same text. @param {Answer} answer */
+/**
+ * All running nodes have the same text.
+ * @param {Answer} answer
+ */
 export function sameText({ view }) {
-  const up = view.nodes.filter((node) => node.up);
-  return up.every(({ text }) => text === up[0].text)
-    ? `${list(up.map(({ name }) => name))} have the text “${up[0].text}”.`
-    : null;
+  const running = view.nodes.filter((node) => node.up);
+  const { text } = running[0];
+  if (running.some((node) => node.text !== text)) return null;
+
+  return `${formatList(running.map((node) => node.name))} have the text “${text}”.`;
 }
 
-/** @param {Answer} answer */
-export const cost = ({ view }) =>
-  view.cost &&
-  `Replicating “${view.nodes[0].text}” took ${view.cost.messages} messages and ${view.cost.syncs} disk syncs.`;
+/**
+ * Reports how many messages and syncs the run took.
+ * @param {Answer} answer
+ */
+export function totalCost({ view }) {
+  const { cost, nodes } = view;
+  if (!cost) return null;
 
-/** The first leader has just refused a command. @param {Answer} answer */
+  return `Replicating “${nodes[0].text}” took ${cost.messages} messages and ${cost.syncs} disk syncs.`;
+}
+
+/**
+ * The leader n1 has just rejected a command, because it won't put another slot in flight.
+ * @param {Answer} answer
+ */
 export function windowFull({ view }) {
-  const open = columns(view)
-    .filter(({ cells: [cell] }) => cell.vote !== null && cell.learned === null)
+  const command = /n1 refuses (\w+)/.exec(view.effects.join())?.[1];
+  if (!command) return null;
+
+  const slotsInFlight = columnsOf(view)
+    .filter(({ cells }) => cells[0].vote !== null && cells[0].learned === null)
     .map(({ slot }) => String(slot));
-  const [, command] = /n1 refuses (\w+)/.exec(view.effects.join()) ?? [];
-  return command ? `n1 rejects ${command} while only ${list(open)} is in flight.` : null;
+  return `n1 rejects ${command} while only ${formatList(slotsInFlight)} is in flight.`;
+}
+
+/**
+ * Finds the votes for a value on the nodes' disks, which also hold the votes that have since been replaced.
+ * @param {View} view
+ * @param {string | null} slot
+ * @param {string} value
+ */
+function nodesThatVoted(view, slot, value) {
+  /** @param {{ text: string }} record */
+  const isVote = ({ text }) => text.startsWith("Accepted ") && text.endsWith(` ${slot} ${value}`);
+  return view.nodes.filter((node) => node.disk.some(isVote)).map((node) => node.name);
+}
+
+/**
+ * Returns those of `nodes` that form a majority of a voter set. This leaves out a leader that isn't a voter, which
+ * votes but doesn't count its own vote.
+ * @param {string[]} nodes
+ * @param {string[][]} voterSets
+ */
+function majoritiesAmong(nodes, voterSets) {
+  return voterSets.flatMap((voters) => {
+    const supporters = voters.filter((voter) => nodes.includes(voter));
+    return supporters.length > voters.length / 2 ? supporters : [];
+  });
+}
+
+/**
+ * @param {View} view
+ * @param {Member} node
+ */
+function lastExecutedColumn(view, node) {
+  const nodeIndex = view.nodes.indexOf(node);
+  return columnsOf(view).findLastIndex(({ cells }) => cells[nodeIndex].is_delivered);
+}
+
+/** @param {View} view */
+function columnsOf(view) {
+  return view.table?.columns ?? [];
+}
+
+/** @param {string} value */
+function describeValue(value) {
+  return value.startsWith("members ") ? "the membership change" : value;
+}
+
+/** @param {string[]} items */
+function formatList(items) {
+  return new Intl.ListFormat("en-GB").format(items);
 }

@@ -1,10 +1,13 @@
-// A pause shows only the nodes, the slots, the story and the next move. The student opens the other panels, and the browser
-// remembers them.
+// The "More panels" menu. A paused run shows only the nodes, the slots, the timeline and the next step. The student can
+// turn on the other panels, and the browser remembers that choice.
 
-import { el, fill, get, recall, remember } from "./dom.js";
+import { byId, el, setChildren } from "./dom.js";
+import { loadList, saveList } from "./storage.js";
 
-/** The elements that a pause folds, and their names. */
-const PANELS = new Map([
+const STORAGE_KEY = "paxos-panels";
+
+/** The names of the optional panels, by element ID. */
+const OPTIONAL_PANELS = new Map([
   ["guide", "Reasons for each step"],
   ["network", "Messages and links"],
   ["client", "Commands and reads"],
@@ -12,23 +15,38 @@ const PANELS = new Map([
   ["truth", "Invariants and cost"],
   ["drawing", "Diagram of the run"],
 ]);
-const KEY = "paxos-panels";
 
-/** Fills the list of panels. @param {() => void} changed */
-export function offerPanels(changed) {
-  const open = new Set(recall(KEY));
-  const fold = () => PANELS.forEach((_, id) => get(id).classList.toggle("folded", !open.has(id)));
-  const toggle = (/** @type {string} */ id) => {
-    if (!open.delete(id)) open.add(id);
-    remember(KEY, [...open]);
-    fold();
-    changed();
+/**
+ * Adds a checkbox for each optional panel, and folds the panels that are turned off.
+ * @param {() => void} onChange
+ */
+export function setUpPanelMenu(onChange) {
+  const openPanels = new Set(loadList(STORAGE_KEY));
+  foldAllExcept(openPanels);
+
+  /** @param {string} id */
+  const toggle = (id) => {
+    if (openPanels.has(id)) {
+      openPanels.delete(id);
+    } else {
+      openPanels.add(id);
+    }
+
+    saveList(STORAGE_KEY, [...openPanels]);
+    foldAllExcept(openPanels);
+    onChange();
   };
-  fold();
-  fill(
-    get("panels"),
-    [...PANELS].map(([id, name]) =>
-      el("label", {}, el("input", { type: "checkbox", checked: open.has(id), change: () => toggle(id) }), name),
-    ),
-  );
+
+  const labels = [...OPTIONAL_PANELS].map(([id, name]) => {
+    const checkbox = el("input", { type: "checkbox", checked: openPanels.has(id), change: () => toggle(id) });
+    return el("label", {}, checkbox, name);
+  });
+  setChildren(byId("panels"), labels);
+}
+
+/** @param {Set<string>} openPanels */
+function foldAllExcept(openPanels) {
+  for (const id of OPTIONAL_PANELS.keys()) {
+    byId(id).classList.toggle("folded", !openPanels.has(id));
+  }
 }

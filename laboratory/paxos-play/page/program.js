@@ -1,134 +1,191 @@
-// The program behind the page runs the real protocol. `cargo paxos play` serves the page and runs the program. The page
-// of the book is one file: it contains the program as WebAssembly, and runs it in a worker.
+// Talks to the *program*, the Rust code that runs the real protocols. Requests and responses are JSON.
+//
+// With `cargo paxos play`, the program is the server that serves this page. In the book, the page is a single file that
+// embeds the program as WebAssembly and runs it in a web worker.
 
-/** The answers when the program stops. */
-const STOPPED = "A node has stopped because one of its assertions failed. Go back or start a new run.";
-const ENDED = "The page can't reach its server. Run the command that opened this page again in your terminal.";
+/** @typedef {{ ok: boolean, text: string }} RawResponse `text` is JSON if `ok`, and an error message otherwise. */
 
-/** The WebAssembly in this file. `null` if a server runs the program. */
-const inFile = document.getElementById("program")?.textContent?.trim() ?? null;
-/** Whether the page is a file of the book. */
-export const isInBook = inFile !== null;
+const ASSERTION_FAILED = "A node has stopped because one of its assertions failed. Go back or start a new run.";
+const SERVER_UNREACHABLE =
+  "The page can't reach its server. Run the command that opened this page again in your terminal.";
+/** A cancelled request fails with an empty message, because there is nothing to tell the student. */
+const CANCELLED = "";
 
-/** Runs in the worker. The first message is the compressed WebAssembly. Each other message is a question. */
-function work() {
-  /** @type {Promise<any>} */
-  let program;
-  /** @param {ArrayBuffer} packed */
-  const unpack = async (packed) => {
-    const stream = new Blob([packed]).stream().pipeThrough(new DecompressionStream("gzip"));
-    // `sort_functions` in `xtask/src/bundle.rs` explains the pieces.
-    const pieces = new DataView(await new Response(stream).arrayBuffer());
-    const wasm = new Uint8Array(pieces.byteLength);
-    let total = 0;
-    for (let at = 0; at < pieces.byteLength; ) {
-      const length = pieces.getUint32(at + 4, true);
-      wasm.set(new Uint8Array(pieces.buffer, at + 8, length), pieces.getUint32(at, true));
-      total += length;
-      at += 8 + length;
-    }
-    const { instance } = await WebAssembly.instantiate(wasm.subarray(0, total));
-    return instance.exports;
-  };
-  self.onmessage = async ({ data }) => {
-    if (data instanceof ArrayBuffer) {
-      program = unpack(data);
-      return;
-    }
-    let engine;
-    try {
-      engine = await program;
-    } catch (error) {
-      return self.postMessage({ isAnswered: false, text: `This browser cannot run the page: ${error}` });
-    }
-    const { memory, question, answer, text, length } = engine;
-    const bytes = new TextEncoder().encode(data);
-    // This call can replace the memory, so it comes before the access to it.
-    const place = question(bytes.length);
-    new Uint8Array(memory.buffer, place, bytes.length).set(bytes);
-    let isAnswered;
-    try {
-      isAnswered = answer() === 1;
-    } catch {
-      // An assertion in a node has failed. The program cannot go on.
-      return self.postMessage(null);
-    }
-    self.postMessage({ isAnswered, text: new TextDecoder().decode(new Uint8Array(memory.buffer, text(), length())) });
-  };
-}
+/** The compressed and encoded WebAssembly, or `null` if a server runs the program. */
+const embeddedWasm = document.getElementById("program")?.textContent?.trim() ?? null;
 
-/** Asks questions, one at a time. Two programs answer independently of each other. */
+export const isInBook = embeddedWasm !== null;
+
+/** A connection that sends one request at a time. Separate connections don't wait for each other. */
 export class Program {
-  /** Ends the question that is being answered. */
-  stop = () => {};
+  /** Cancels the request in progress. */
+  cancel = () => {};
 
   /** @type {Worker | null} */
   worker = null;
 
-  /** Ends when the last question is answered. @type {Promise<any>} */
-  last = Promise.resolve();
+  /** @type {Promise<unknown>} Resolves when the last queued request is done. */
+  queue = Promise.resolve();
 
-  /** @param {object | string} question @returns {Promise<any>} */
-  ask(question) {
-    const answer = this.last.then(() => this.answer(question));
-    this.last = answer.catch(() => {});
-    return answer;
+  /**
+   * Queues a request and returns the parsed response. If it fails, the error's message is meant for the student.
+   * @param {object | string} request
+   * @returns {Promise<any>}
+   */
+  request(request) {
+    const response = this.queue.then(async () => {
+      const body = JSON.stringify(request);
+      const { ok, text } = await (embeddedWasm === null ? this.askServer(body) : this.askWorker(body, embeddedWasm));
+      if (!ok) throw new Error(text);
+      return JSON.parse(text);
+    });
+
+    this.queue = response.catch(() => {});
+    return response;
   }
 
-  /** @param {object | string} question */
-  async answer(question) {
-    const { isAnswered, text } = await (inFile === null ? this.askServer(question) : this.askWorker(question, inFile));
-    if (!isAnswered) throw new Error(text);
-    return JSON.parse(text);
+  /**
+   * @private
+   * @param {string} body
+   * @returns {Promise<RawResponse>}
+   */
+  async askServer(body) {
+    const controller = new AbortController();
+    this.cancel = () => controller.abort();
+
+    const response = await fetch("ask", { method: "POST", body, signal: controller.signal }).catch(() => {
+      throw new Error(controller.signal.aborted ? CANCELLED : SERVER_UNREACHABLE);
+    });
+    return { ok: response.ok, text: response.status === 500 ? ASSERTION_FAILED : await response.text() };
   }
 
-  /** @param {object | string} question */
-  async askServer(question) {
-    const control = new AbortController();
-    this.stop = () => control.abort();
-    const answer = await fetch("ask", { method: "POST", body: JSON.stringify(question), signal: control.signal }).catch(
-      () => {
-        throw new Error(control.signal.aborted ? "" : ENDED);
-      },
-    );
-    return { isAnswered: answer.ok, text: answer.status === 500 ? STOPPED : await answer.text() };
-  }
+  /**
+   * @private
+   * @param {string} body
+   * @param {string} encodedWasm
+   * @returns {Promise<RawResponse>}
+   */
+  askWorker(body, encodedWasm) {
+    this.worker ??= startWorker(encodedWasm);
+    const { worker } = this;
 
-  /** @param {object | string} question @param {string} wasm @returns {Promise<{ isAnswered: boolean, text: string }>} */
-  askWorker(question, wasm) {
-    const worker = (this.worker ??= begin(wasm));
     return new Promise((resolve, reject) => {
-      const end = (/** @type {string} */ why) => {
+      /** @param {string} message */
+      const abort = (message) => {
         worker.terminate();
         this.worker = null;
-        reject(new Error(why));
+        reject(new Error(message));
       };
-      this.stop = () => end("");
-      worker.onerror = () => end("This browser cannot run the page.");
-      worker.onmessage = ({ data }) => (data === null ? end(STOPPED) : resolve(data));
-      worker.postMessage(JSON.stringify(question));
+
+      this.cancel = () => abort(CANCELLED);
+      worker.onerror = () => abort("This browser cannot run the page.");
+      worker.onmessage = ({ data }) => {
+        if (data === null) {
+          abort(ASSERTION_FAILED);
+        } else {
+          resolve(data);
+        }
+      };
+      worker.postMessage(body);
     });
   }
 }
 
+/** @param {string} encodedWasm */
+function startWorker(encodedWasm) {
+  const source = new Blob([`(${workerMain})()`], { type: "text/javascript" });
+  const worker = new Worker(URL.createObjectURL(source));
+  worker.postMessage(decodeBase85(encodedWasm).buffer);
+  return worker;
+}
+
 /**
- * Reads the digits of base 85 that `xtask/src/bundle.rs` writes. A short last group is filled with the highest digit.
+ * Reverses `encode_base85` in `xtask/src/bundle.rs`. Each group of five digits holds four bytes.
  * @param {string} text
  */
-function bytesOf(text) {
-  const digits = text.replaceAll("~", "<") + "||||";
+function decodeBase85(text) {
+  const zeroDigit = "(".charCodeAt(0);
+  // Pad a short last group with the highest digit. Its surplus bytes fall outside the array, which ignores them.
+  const digits = `${text.replaceAll("~", "<")}||||`;
   const bytes = new Uint8Array(Math.floor((text.length * 4) / 5));
+
   for (let group = 0; group * 4 < bytes.length; group += 1) {
-    let number = 0;
-    for (let at = 0; at < 5; at += 1) number = number * 85 + digits.charCodeAt(group * 5 + at) - 40;
-    for (let at = 0; at < 4; at += 1) bytes[group * 4 + at] = number >>> (24 - 8 * at);
+    let word = 0;
+    for (let digit = 0; digit < 5; digit += 1) {
+      word = word * 85 + digits.charCodeAt(group * 5 + digit) - zeroDigit;
+    }
+    for (let byte = 0; byte < 4; byte += 1) {
+      bytes[group * 4 + byte] = word >>> (24 - 8 * byte);
+    }
   }
   return bytes;
 }
 
-/** @param {string} wasm */
-function begin(wasm) {
-  const worker = new Worker(URL.createObjectURL(new Blob([`(${work})()`], { type: "text/javascript" })));
-  worker.postMessage(bytesOf(wasm).buffer);
-  return worker;
+/**
+ * The worker's code. It is copied into the worker as text, so it can't refer to anything else in this file.
+ *
+ * The first message is the compressed WebAssembly, and every later one is a request.
+ */
+function workerMain() {
+  const CHUNK_HEADER_BYTES = 8;
+  const LITTLE_ENDIAN = true;
+
+  /** @type {Promise<any>} The functions that `paxos-page` exports. */
+  let engineReady;
+
+  self.onmessage = async ({ data }) => {
+    if (data instanceof ArrayBuffer) {
+      engineReady = instantiate(data);
+      return;
+    }
+
+    const response = await engineReady.then(
+      (engine) => respond(engine, data),
+      (error) => ({ ok: false, text: `This browser cannot run the page: ${error}` }),
+    );
+    self.postMessage(response);
+  };
+
+  /** @param {ArrayBuffer} compressed */
+  async function instantiate(compressed) {
+    const stream = new Blob([compressed]).stream().pipeThrough(new DecompressionStream("gzip"));
+    const chunks = new DataView(await new Response(stream).arrayBuffer());
+
+    // `sort_functions` in `xtask/src/bundle.rs` has reordered the module. Put each chunk back at its original offset.
+    const wasm = new Uint8Array(chunks.byteLength);
+    let wasmLength = 0;
+    let cursor = 0;
+    while (cursor < chunks.byteLength) {
+      const offset = chunks.getUint32(cursor, LITTLE_ENDIAN);
+      const length = chunks.getUint32(cursor + 4, LITTLE_ENDIAN);
+      wasm.set(new Uint8Array(chunks.buffer, cursor + CHUNK_HEADER_BYTES, length), offset);
+      wasmLength += length;
+      cursor += CHUNK_HEADER_BYTES + length;
+    }
+
+    const { instance } = await WebAssembly.instantiate(wasm.subarray(0, wasmLength));
+    return instance.exports;
+  }
+
+  /**
+   * @param {any} engine
+   * @param {string} request
+   * @returns {RawResponse | null} `null` if an assertion failed, after which the engine is unusable.
+   */
+  function respond(engine, request) {
+    // Allocating can grow the memory and replace its buffer, so read `memory.buffer` only afterwards.
+    const requestBytes = new TextEncoder().encode(request);
+    const address = engine.question(requestBytes.length);
+    new Uint8Array(engine.memory.buffer, address, requestBytes.length).set(requestBytes);
+
+    let ok;
+    try {
+      ok = engine.answer() === 1;
+    } catch {
+      return null;
+    }
+
+    const responseBytes = new Uint8Array(engine.memory.buffer, engine.text(), engine.length());
+    return { ok, text: new TextDecoder().decode(responseBytes) };
+  }
 }

@@ -1,245 +1,236 @@
-// The picture of the cluster: the nodes in a ring, and the messages as envelopes on their way. All messages of one link are
-// one pile, so that the picture has room for any number of them.
+// Draws the picture of the cluster, with the nodes in a ring and piles of messages on the links between them. It also
+// animates the changes from one picture to the next.
 
-import { hasReceiver, isNext, link, state, words } from "./buttons.js";
-import { el, fill, get, prefersStill, shape } from "./dom.js";
-import { cutLinks, ground } from "./ground.js";
-import { envelopes, layout, letterSize } from "./places.js";
+import { renderBackground } from "./background.js";
+import { byId, classNames, el, prefersReducedMotion, setChildren, svgEl } from "./dom.js";
+import { envelopeIcon, fitPiles, groupIntoPiles, pileButton } from "./envelopes.js";
+import { computeLayout, positionStyle } from "./layout.js";
+import { actsOn, cutLinks, describeNode, isLeader, linkOf } from "./view.js";
 
-/** @import { Hands } from "./buttons.js" */
-/** @import { Box, Point, Way } from "./places.js" */
-/** @import { Envelope, Member, View } from "./run.js" */
+/** @import { ControlContext } from "./controls.js" */
+/** @import { Pile } from "./envelopes.js" */
+/** @import { Box, Layout, Path, Point } from "./layout.js" */
+/** @import { Member, Moved, View } from "./types.js" */
 
-/** The time that a message takes, and the time between two of them, in milliseconds. */
-const [TRAVEL, NEXT] = [450, 120];
-/** The size of an envelope without its text. */
-const SMALL = [28, 24];
-/** The longest detail on an envelope, in letters. */
-const MOST_LETTERS = 16;
+const TRAVEL_DURATION_MS = 450;
+/** The delay between the animations of two messages in the same step. */
+const STAGGER_DELAY_MS = 120;
+/** How far a lost message falls from its path, in pixels. */
+const FALL_DISTANCE = 40;
+/** The points along a path that an arrow's shaft connects. They stop just short of the tip. */
+const SHAFT_FRACTIONS = Array.from({ length: 21 }, (_, step) => step / 20.4);
 
-/** The place of each pile in the last picture. @type {Map<string, Point>} */
-let before = new Map();
-/** The sides in the last picture, and the places of its nodes. @type {{ sides: string, boxes: Box[] }} */
-let last = { sides: "", boxes: [] };
+/**
+ * The previous picture, from which the animations start.
+ * @type {{ partition: string, nodeBoxes: Box[], pilePositions: Map<string, Point> }}
+ */
+let previous = { partition: "", nodeBoxes: [], pilePositions: new Map() };
 
-/** @param {Point} point */
-const at = ({ x, y }) => `left: ${x}px; top: ${y}px`;
+/**
+ * @param {View} view
+ * @param {ControlContext} context
+ * @param {object} [options]
+ * @param {string[]} [options.quorum] The nodes to highlight because their votes chose a value.
+ * @param {boolean} [options.animatesStep] Whether to animate the messages of the last step.
+ */
+export function renderRing(view, context, { quorum = [], animatesStep = false } = {}) {
+  const layout = computeLayout(view);
+  const { nodeBoxes } = layout;
+  const piles = groupIntoPiles(view, context);
+  const { className, size, positions } = fitPiles(piles, layout);
 
-/** Draws the picture. `voters` are the nodes to mark as a quorum. With `isForward`, the messages of the last step move. A node
- * that is down shows only the number of its messages. @param {View} view @param {Hands} hands @param {string[]} voters @param {boolean} isForward */
-export function ring(view, hands, voters, isForward) {
-  const parent = get("ring");
-  const { picture, boxes, wayOf } = layout(view);
-  const links = [...new Set(view.messages.filter((message) => hasReceiver(message, view)).map(link))];
-  const piles = links.map((ends) => view.messages.filter((message) => link(message) === ends));
-  const tops = piles.map(
-    (all) => all.find((it) => isNext(it, hands)) ?? all.find((it) => !hands.held.has(words(it))) ?? all[0],
-  );
-  const { look, size, places } = fitted(tops, links.map(wayOf), boxes, picture);
-  const buttons = piles.map((all, index) => pile(all, tops[index], hands, places[index]));
-  // The gap between two sides stands for all their links.
-  const isAcross = (/** @type {string} */ ends) =>
-    view.sides.some(({ nodes }) => ends.split(" ").filter((end) => nodes.includes(end)).length === 1);
-  const cut = cutLinks(view)
-    .filter((ends) => !isAcross(ends))
-    .map(wayOf);
-  const weight = (/** @type {Envelope} */ top) => (hands.selected === link(top) || isNext(top, hands) ? "strong" : "");
-  const nodes = view.nodes.map((member, index) => node(member, view, hands, voters, boxes[index]));
-  parent.className = look;
-  parent.style.cssText = `--node: ${boxes[0].width}px; --width: ${size[0]}px; --height: ${size[1]}px`;
-  ground(view);
-  fill(
-    parent,
-    shape(
-      "svg",
-      { "aria-hidden": "true" },
-      ...cut.map((it) => arrow(it, "cut")),
-      ...tops.map((top) => arrow(wayOf(link(top)), `${top.phase} ${weight(top)}`)),
-    ),
-    cut.map((it) => el("span", { class: "cut", style: at(it(0.5)), "aria-hidden": "true" }, "✕")),
-    nodes,
-    buttons,
-  );
-  const mayMove = typeof parent.animate === "function" && !prefersStill();
-  const sides = view.sides.map((side) => side.nodes.join()).join(" ");
-  // The nodes move to their sides, so that a student can follow them.
-  if (mayMove && sides !== last.sides && boxes.length === last.boxes.length) {
-    nodes.forEach((it, index) =>
-      it.animate([{ ...frame(last.boxes[index]), offset: 0 }], { duration: TRAVEL, easing: "ease-out" }),
-    );
+  const nodeButtons = view.nodes.map((node, index) => nodeButton(node, nodeBoxes[index], view, context, quorum));
+  const pileButtons = piles.map((pile, index) => pileButton(pile, positions[index], context));
+
+  const ring = byId("ring");
+  ring.className = className;
+  ring.style.cssText = `--node: ${nodeBoxes[0].width}px; --width: ${size.width}px; --height: ${size.height}px`;
+  renderBackground(view);
+  setChildren(ring, linkMarkings(view, piles, layout, context), nodeButtons, pileButtons);
+
+  const partition = view.sides.map((side) => side.nodes.join()).join(" ");
+  if (typeof ring.animate === "function" && !prefersReducedMotion()) {
+    if (partition !== previous.partition) animateNodes(nodeButtons);
+    if (animatesStep) animateStep(view.moved, piles, pileButtons, layout);
   }
-  last = { sides, boxes };
-  if (isForward && mayMove) {
-    view.moved.forEach((message, index) => travel(message, wayOf(link(message)), index));
-    const delay = view.moved.length > 0 ? TRAVEL / 2 : 0;
-    links.forEach(
-      (ends, index) =>
-        before.has(ends) ||
-        buttons[index].animate([{ ...frame(wayOf(ends)(0)), opacity: 0, scale: 0.4, offset: 0 }], {
-          duration: TRAVEL,
-          delay,
-          easing: "ease-out",
-          fill: "backwards",
-        }),
-    );
-  }
-  before = new Map(links.map((ends, index) => [ends, places[index]]));
+
+  const pilePositions = new Map(piles.map((pile, index) => [pile.link, positions[index]]));
+  previous = { partition, nodeBoxes, pilePositions };
 }
 
-/** The largest envelopes that have room near their ways: with their details, with their kinds alone, or without any text.
- * @param {Envelope[]} tops @param {Way[]} ways @param {Box[]} nodes @param {Box} picture */
-function fitted(tops, ways, nodes, picture) {
-  const letter = letterSize();
-  const widest = (/** @type {(text: string) => string} */ part) =>
-    Math.max(56, ...tops.map(({ text }) => widthOf(part(text), letter))) + 12;
-  const sizes = new Map([
-    ["", [Math.max(widest(kindOf), widest(detailOf)), 2.3 * letter + 8]],
-    ["brief", [widest(kindOf), letter + 12]],
-  ]);
-  for (const [look, size] of tops.length <= 14 ? sizes : []) {
-    const { places, moved } = envelopes(ways, nodes, picture, size);
-    if (moved <= 24) return { look, size, places };
-  }
-  return { look: "crowded", size: SMALL, places: envelopes(ways, nodes, picture, SMALL).places };
-}
+/**
+ * @param {Member} node
+ * @param {Point} position
+ * @param {View} view
+ * @param {ControlContext} context
+ * @param {string[]} quorum
+ */
+function nodeButton(node, position, view, context, quorum) {
+  const { name } = node;
+  const { suggestedCommand } = context;
+  const undelivered = node.up ? [] : view.messages.filter((message) => message.to === name);
 
-/** @param {Member} member @param {View} view @param {Hands} hands @param {string[]} voters @param {Point} place */
-function node(member, view, hands, voters, place) {
-  const { name, up, leads, role, promised, disk } = member;
-  const waiting = up ? [] : view.messages.filter(({ to }) => to === name);
-  const looks = {
-    node: true,
-    down: !up,
-    leader: up && leads !== null && !member.is_taking_over,
-    voted: voters.includes(name),
-    outside: role === "spare" || role === "removed",
-    accused: view.invariants.some((light) => light.facts.some((fact) => fact.nodes.includes(name))),
-    next:
-      new RegExp(`^(request|sync|fire|crash|restart|lose) ${name}\\b`).test(hands.next ?? "") ||
-      waiting.some((it) => isNext(it, hands)),
-  };
-  const above = up ? leads !== null && (member.is_taking_over ? "taking over" : "★ leader") : "down";
-  const count = waiting.length > 0 && `✉ ${waiting.length}`;
-  const below = disk.some(({ synced }) => !synced) ? "must sync" : (role !== "voter" && role) || count;
-  const promise = promised.find((ballot) => !ballot.includes(" "));
+  const ownCommand = new RegExp(`^(request|sync|fire|crash|restart|lose) ${name}\\b`);
+  const isSuggested =
+    ownCommand.test(suggestedCommand ?? "") || undelivered.some((message) => actsOn(suggestedCommand, message));
+  const isInViolation = view.invariants.some(({ facts }) => facts.some((fact) => fact.nodes.includes(name)));
+  const className = classNames(
+    "node",
+    !node.up && "down",
+    isLeader(node) && !node.is_taking_over && "leader",
+    quorum.includes(name) && "voted",
+    (node.role === "spare" || node.role === "removed") && "outside",
+    isInViolation && "accused",
+    isSuggested && "next",
+  );
+
+  // Skip the promises for individual slots, which look like "s0: b1.1".
+  const promised = node.promised.find((ballot) => !ballot.includes(" "));
+  const upperText = upperBadgeText(node);
+  const lowerText = lowerBadgeText(node, undelivered.length);
+
   return el(
     "button",
     {
       type: "button",
-      class: Object.entries(looks)
-        .flatMap(([look, isSo]) => (isSo ? look : []))
-        .join(" "),
-      style: at(place),
-      click: (event) => hands.select(hands.selected === name ? null : name, event),
+      class: className,
+      style: positionStyle(position),
+      title: promised ? `Promised: ${promised}` : false,
       "data-key": name,
-      title: promise ? `Promised: ${promise}` : false,
-      "aria-label": `Node ${name}, ${state(member)}`,
-      "aria-expanded": String(hands.selected === name),
+      "aria-label": `Node ${name}, ${describeNode(node)}`,
+      "aria-expanded": String(context.selected === name),
       "aria-controls": "selected",
+      click: (event) => context.select(context.selected === name ? null : name, event),
     },
     el("b", {}, name),
-    promise && el("small", {}, promise),
-    above && el("span", { class: "above" }, above),
-    below && el("span", { class: "below" }, below),
+    promised && el("small", {}, promised),
+    upperText && el("span", { class: "above" }, upperText),
+    lowerText && el("span", { class: "below" }, lowerText),
   );
 }
 
-/** The first click selects a pile, and the second one delivers its top message.
- * @param {Envelope[]} all @param {Envelope} top @param {Hands} hands @param {Point} place */
-function pile(all, top, hands, place) {
-  const isSelected = hands.selected === link(top);
-  const click = (/** @type {Event} */ event) => {
-    if (!isSelected) hands.select(link(top), event);
-    else if (top.why_not === null) hands.act(`deliver ${top.name}`);
-    else hands.explain(top.why_not);
-  };
-  const isHeld = hands.held.has(words(top));
-  return el(
-    "button",
-    {
-      type: "button",
-      click,
-      style: at(place),
-      "data-key": link(top),
-      title: `${top.text}: ${top.says}`,
-      class: `pile ${top.phase}${isHeld ? " held" : ""}${isNext(top, hands) ? " next" : ""}`,
-      "aria-label": `Envelope from ${top.from} to ${top.to}: ${top.text}${all.length > 1 ? `, and ${all.length - 1} more` : ""}${isHeld ? ", held" : ""}`,
-      "aria-expanded": String(isSelected),
-      "aria-controls": "selected",
-    },
-    el("b", {}, kindOf(top.text)),
-    el("small", {}, isHeld ? "held" : detailOf(top.text)),
-    icon(),
-    all.length > 1 && el("i", {}, String(all.length)),
+/** @param {Member} node */
+function upperBadgeText(node) {
+  if (!node.up) return "down";
+  if (!isLeader(node)) return null;
+  return node.is_taking_over ? "taking over" : "★ leader";
+}
+
+/**
+ * @param {Member} node
+ * @param {number} undeliveredCount The messages to a crashed node are counted here instead of being drawn.
+ */
+function lowerBadgeText(node, undeliveredCount) {
+  if (node.disk.some((record) => !record.synced)) return "must sync";
+  if (node.role && node.role !== "voter") return node.role;
+  return undeliveredCount > 0 ? `✉ ${undeliveredCount}` : null;
+}
+
+/**
+ * Draws an arrow under each pile, and a crossed-out arrow for each cut link.
+ * @param {View} view
+ * @param {Pile[]} piles
+ * @param {Layout} layout
+ * @param {ControlContext} context
+ */
+function linkMarkings(view, piles, { pathOf }, context) {
+  // The space between the sides of a partition already shows that the links across it are cut.
+  const cutsWithinSides = cutLinks(view).filter((link) => {
+    const [from, to] = link.split(" ");
+    return view.sides.every(({ nodes }) => nodes.includes(from) === nodes.includes(to));
+  });
+  const cutPaths = cutsWithinSides.map(pathOf);
+  const cutArrows = cutPaths.map((path) => arrow(path, "cut"));
+  const crosses = cutPaths.map((path) =>
+    el("span", { class: "cut", style: positionStyle(path(0.5)), "aria-hidden": "true" }, "✕"),
   );
+
+  const pileArrows = piles.map(({ link, top }) => {
+    const isEmphasised = context.selected === link || actsOn(context.suggestedCommand, top);
+    return arrow(pathOf(link), classNames(top.phase, isEmphasised && "strong"));
+  });
+
+  return [svgEl("svg", { "aria-hidden": "true" }, ...cutArrows, ...pileArrows), ...crosses];
 }
 
-/** What stands before the kind of a message, its kind, and what follows up to the first comma. @param {string} text */
-const partsOf = (text) => /^(.*?)\b([A-Z]\w+) ?([^,]*)/.exec(text)?.slice(1) ?? ["", text, ""];
+/**
+ * @param {Path} path
+ * @param {string} className
+ */
+function arrow(path, className) {
+  const points = SHAFT_FRACTIONS.map(path).map(({ x, y }) => `${x},${y}`);
+  const shaft = svgEl("polyline", { points: points.join(" ") });
 
-/** @param {string} text */
-export const kindOf = (text) => partsOf(text)[1].replace("Entries", "").replace("RequestVote", "Vote?");
+  const tip = path(1);
+  const nearTip = path(0.97);
+  const degrees = (Math.atan2(tip.y - nearTip.y, tip.x - nearTip.x) * 180) / Math.PI;
+  const head = svgEl("path", { d: "M1 0l-10 4.5v-9z", transform: `translate(${tip.x} ${tip.y}) rotate(${degrees})` });
 
-/** The longest detail that fits on an envelope without a cut. A slot and a value say more than a ballot. @param {string} text */
-function detailOf(text) {
-  const [first, , rest] = partsOf(text);
-  const votes = [...text.matchAll(/(?:voted |\(s\d+ )(.+? in b[\d.]+)/g)].map(([, vote]) => vote);
-  const all =
-    first +
-    rest.replace(/^\S+ (?:behind \S+ )?(?=s\d+:? )|^\S+ chosen (?=below )| of t\d+$| round \d+$| s\d+\.\.$/g, "");
-  const details =
-    votes.length > 0
-      ? [votes.join(), `${votes.length} ${votes.length === 1 ? "vote" : "votes"}`]
-      : [all, all.split(/:? /)[0]];
-  return details.find((detail) => detail.length <= MOST_LETTERS) ?? "";
+  return svgEl("g", { class: className }, shaft, head);
 }
 
-/** @type {CanvasRenderingContext2D | null} */
-let ruler = null;
+/**
+ * Slides the nodes from their previous positions, so that the student can follow them to their new sides.
+ * @param {HTMLElement[]} nodeButtons
+ */
+function animateNodes(nodeButtons) {
+  if (nodeButtons.length !== previous.nodeBoxes.length) return;
 
-/** The width of a text on an envelope, in pixels. @param {string} text @param {number} letter */
-function widthOf(text, letter) {
-  ruler ??= /** @type {CanvasRenderingContext2D} */ (document.createElement("canvas").getContext("2d"));
-  ruler.font = `bold ${letter}px system-ui, sans-serif`;
-  return Math.ceil(ruler.measureText(text).width);
+  for (const [index, button] of nodeButtons.entries()) {
+    const start = keyframeAt(previous.nodeBoxes[index], { offset: 0 });
+    button.animate([start], { duration: TRAVEL_DURATION_MS, easing: "ease-out" });
+  }
 }
 
-export const icon = () => shape("svg", { viewBox: "0 0 20 14" }, shape("path", { d: "M1 1h18v12H1zM1 1l9 7 9-7" }));
+/**
+ * Animates the messages that arrived or were lost, and then lets each new pile emerge from its sender.
+ * @param {Moved[]} movedMessages
+ * @param {Pile[]} piles
+ * @param {HTMLElement[]} pileButtons
+ * @param {Layout} layout
+ */
+function animateStep(movedMessages, piles, pileButtons, { pathOf }) {
+  for (const [index, message] of movedMessages.entries()) {
+    animateMessage(message, pathOf(linkOf(message)), index * STAGGER_DELAY_MS);
+  }
 
-/** @param {Point[]} all */
-const points = (all) => all.map(({ x, y }) => `${x},${y}`).join(" ");
+  const delay = movedMessages.length > 0 ? TRAVEL_DURATION_MS / 2 : 0;
+  for (const [index, { link }] of piles.entries()) {
+    if (previous.pilePositions.has(link)) continue;
 
-/** @param {Way} way @param {string} look */
-function arrow(way, look) {
-  const [near, tip] = [way(0.97), way(1)];
-  const turn = (Math.atan2(tip.y - near.y, tip.x - near.x) * 180) / Math.PI;
-  return shape(
-    "g",
-    { class: look },
-    shape("polyline", { points: points(Array.from({ length: 21 }, (_, step) => way(step / 20.4))) }),
-    shape("path", { d: "M1 0l-10 4.5v-9z", transform: `translate(${tip.x} ${tip.y}) rotate(${turn})` }),
-  );
+    const start = keyframeAt(pathOf(link)(0), { opacity: 0, scale: 0.4, offset: 0 });
+    pileButtons[index].animate([start], { duration: TRAVEL_DURATION_MS, delay, easing: "ease-out", fill: "backwards" });
+  }
 }
 
-/** @param {Point} point */
-const frame = ({ x, y }) => ({ left: `${x}px`, top: `${y}px` });
+/**
+ * Moves a message to its receiver. A lost message falls off its path halfway.
+ * @param {Moved} message
+ * @param {Path} path
+ * @param {number} delay In milliseconds.
+ */
+function animateMessage(message, path, delay) {
+  const [kind] = message.text.split(" ");
+  const element = el("span", { class: `moving ${message.phase}`, "aria-hidden": "true" }, envelopeIcon(), kind);
+  byId("ring").append(element);
 
-/** Moves a message to its receiver. A lost message falls out of its way.
- * @param {View["moved"][number]} message @param {Way} way @param {number} index */
-function travel(message, way, index) {
-  const moving = el(
-    "span",
-    { class: `moving ${message.phase}`, "aria-hidden": "true" },
-    icon(),
-    message.text.split(" ")[0],
-  );
-  const [start, middle] = [before.get(link(message)) ?? way(0), way(message.is_lost ? 0.5 : 0.8)];
-  const end = message.is_lost ? { x: middle.x, y: middle.y + 40 } : way(1);
-  get("ring").append(moving);
-  const steps = [
-    { ...frame(start), opacity: 1 },
-    { ...frame(middle), opacity: 1 },
-    { ...frame(end), opacity: 0 },
+  const start = previous.pilePositions.get(linkOf(message)) ?? path(0);
+  const fadeStart = path(message.is_lost ? 0.5 : 0.8);
+  const end = message.is_lost ? { x: fadeStart.x, y: fadeStart.y + FALL_DISTANCE } : path(1);
+  const keyframes = [
+    keyframeAt(start, { opacity: 1 }),
+    keyframeAt(fadeStart, { opacity: 1 }),
+    keyframeAt(end, { opacity: 0 }),
   ];
-  moving.animate(steps, { duration: TRAVEL, delay: index * NEXT }).onfinish = () => moving.remove();
+
+  const animation = element.animate(keyframes, { duration: TRAVEL_DURATION_MS, delay });
+  animation.onfinish = () => element.remove();
+}
+
+/**
+ * @param {Point} position
+ * @param {Keyframe} properties
+ */
+function keyframeAt({ x, y }, properties) {
+  return { left: `${x}px`, top: `${y}px`, ...properties };
 }

@@ -1,277 +1,369 @@
-// The run: a script and a position in it. The address of the page describes what the page shows, except while
-// the clock runs.
+// The current run, which consists of a script and a position in it. Every change is a request to the program, whose
+// answer the page then draws. The URL always describes the run on display, except while the clock is running.
 
-import { CUT_SHORT, MAY_BE_CUT, address } from "./address.js";
+import { POSSIBLY_TRUNCATED, TRUNCATED, formatHash } from "./address.js";
 import { Program } from "./program.js";
 
+/** @import { LinkedRun } from "./address.js" */
+/** @import { Answer, TickResult, Timing } from "./types.js" */
+
 /**
- * @typedef {{ command: string, why_not: string | null }} Action
- * @typedef {{ name: string, up: boolean, leads: string | null, is_taking_over: boolean, text: string | null, is_text_wrong: boolean,
- *   role: string | null, promised: string[], accepted: string[],
- *   learned: string[], disk: { text: string, synced: boolean }[], waiting: string[],
- *   requests: { name: string, asks: string, command: string, value: string | null, why_not: string | null }[], actions: Action[] }} Member
- * @typedef {{ from: string, to: string, text: string, says: string, is_routine: boolean, phase: string, name: string, why_not: string | null }} Envelope
- * @typedef {{ name: string, says: string, broken_by: number | null, facts: { text: string, nodes: string[], at: number }[] }} Light
- * @typedef {{ slot: string | null, value: string, ballot: string, voters: string[], since: number }} Chosen
- * @typedef {{ messages: number, delays: number, syncs: number }} Cost
- * @typedef {{ from: string, to: string, text: string, phase: string, is_lost: boolean }} Moved
- * @typedef {{ vote: { value: string, ballot: string, is_synced: boolean } | null, learned: string | null, is_delivered: boolean,
- *   is_in_snapshot: boolean }} Cell
- * @typedef {{ slot: string | null, voters: string[] | null, may_change: boolean, is_pinned: boolean, cells: Cell[] }} Column
- * @typedef {{ what: string, is_read: boolean, node: string, at: number, answer: string | null, failure: string | null, harm: string | null }} Call
- * @typedef {{ node: string, next: string, letter: string, again: string | null, read: number, calls: Call[], callers: Caller[] }} Client
- * @typedef {{ name: string, side: string[], node: string | null, state: string, says: string, next: string, letter: string, again: string | null }} Caller
- * @typedef {{ nodes: string[], count: string, has_quorum: boolean, verdict: string | null }} Side
- * @typedef {{ timeout: number, delay: number }} Timing
- * @typedef {{ at: number, step: number, kind: string, text: string, times: number, again: number[] }} Moment
- * @typedef {{ since: number, noticed: number | null, elected: number | null, ended: number | null }} Outage
- * @typedef {{ now: number, timing: Timing, trips: { since: number, due: number }[], countdowns: { node: string, due: number, longest: number }[],
- *   moments: Moment[], status: string, outages: Outage[], elections: number, needless: number }} Time
- * @typedef {{ protocol: string, about: string, broken_rule: string | null, nodes: Member[], messages: Envelope[], links: Action[],
- *   sides: Side[], invariants: Light[],
- *   question: { text: string, is_so: boolean, is_open: boolean, since: number | null, why: string } | null,
- *   chosen: Chosen[] | null, refused: string[], moved: Moved[], cost: Cost | null, cost_until_chosen: Cost | null, cost_until_learned: Cost | null,
- *   table: { earlier: number, columns: Column[] } | null, client: Client | null, reasons: string[], summary: string[],
- *   effects: string[], time: Time | null, drawing: string, ends: number[] }} View
- * @typedef {{ next: { command: string, text: string, at: number | null } | null, hint: string }} Guide
- * @typedef {{ head: string, commands: string[], comments: string[], at: number, problem: string | null, is_pending: boolean, guide: Guide, view: View,
- *   isGlance?: boolean }} Answer
- * @typedef {{ at: number, appended: string[], due: number | null, problem: string | null, view: View }} Ticked
+ * @typedef {object} OpenOptions
+ * @property {number | null} [at] The position to show, or `null` for the end. Defaults to the start.
+ * @property {string | null} [lesson] The title of the lesson that the run belongs to.
+ * @property {boolean} [isLink] Whether the browser has navigated to the run, and so has added a history entry itself.
+ * @property {Timing} [timing] The settings for the clock.
  */
 
+const MAX_REPLAYED_PER_TICK = 100;
+const HISTORY_RETRY_DELAY_MS = 1000;
+
 export class Run {
-  /** @param {(answer: Answer) => void} draw  @param {(problem: string) => void} complain */
-  constructor(draw, complain) {
-    this.draw = draw;
-    /** What the page has said about the last question. */
-    this.problem = "";
-    this.complain = (/** @type {string} */ problem) => complain((this.problem = problem));
-    this.program = new Program();
-    /** @type {Answer | null} */
-    this.answer = null;
-    /** The title of the lesson that this run belongs to. @type {string | null} */
-    this.lesson = null;
-    /** The messages that do not arrive, each as sender, receiver and text. @type {Set<string>} */
-    this.held = new Set();
-    /** The requests are answered in order, so a slow answer never replaces a newer one. */
-    this.last = Promise.resolve();
-    /** The number of questions that are not answered yet. */
-    this.waiting = 0;
-    /** The number of changes of the position. */
-    this.count = 0;
-    /** @type {number | undefined} */
-    this.late = undefined;
-    /** The program keeps the boards of each window apart. */
-    this.window = Math.floor(Math.random() * 2 ** 32);
+  program = new Program();
+
+  /** @type {Answer | null} The program's latest answer. */
+  answer = null;
+
+  /** @type {string | null} The title of the lesson that this run belongs to. */
+  lesson = null;
+
+  /** @type {Set<string>} The `holdKey` of each message that the student is holding back. */
+  heldMessages = new Set();
+
+  /** The problem with the last request, or an empty string. */
+  problem = "";
+
+  /** Requests run one after another, so that a slow answer never replaces a newer one. */
+  queue = Promise.resolve();
+  pendingRequests = 0;
+
+  /** Counts the calls to `goTo`, so that it can skip all but the latest. */
+  seekCount = 0;
+
+  /** @type {number | undefined} */
+  historyRetryTimer;
+
+  /** Lets the program keep the runs in different browser windows apart. */
+  windowId = Math.floor(Math.random() * 2 ** 32);
+
+  /**
+   * @param {(answer: Answer) => void} onAnswer
+   * @param {(problem: string) => void} onProblem
+   */
+  constructor(onAnswer, onProblem) {
+    this.onAnswer = onAnswer;
+    this.onProblem = onProblem;
   }
 
-  /** The script from its beginning to its end, also behind the position. */
-  get text() {
-    return this.answer ? written(this.answer) : "";
+  /** The whole script, including the commands after the current position. */
+  get script() {
+    return this.answer ? formatScript(this.answer) : "";
   }
 
-  /** Whether the commands of this run have times. */
-  get isTimed() {
-    return (
-      this.answer !== null &&
-      (this.answer.view.time !== null || this.answer.commands.some((command) => timeOf(command) !== null))
-    );
-  }
-
-  /** The end of the address: the position and the script. */
+  /** The URL fragment that opens this run at its current position. */
   get hash() {
-    return address(this.text, this.answer?.at ?? 0);
+    return formatHash(this.script, this.answer?.at ?? 0);
   }
 
-  /** Asks a question when all earlier ones are answered, because it can depend on the last answer. Of the questions with
-   * `onlyNewest`, only the last one is asked: a slider makes many.
-   * With `isNew`, the question adds a command. If this command is not possible, the run stays as it was.
-   * @param {(answer: Answer | null) => object | null} question
-   * @param {{ onlyNewest?: boolean, isNew?: boolean, lesson?: string | null, problem?: string | null }} [how]  The lesson of another run. */
-  ask(question, { onlyNewest = false, isNew = false, lesson, problem } = {}) {
-    const number = onlyNewest ? (this.count += 1) : 0;
-    this.waiting += 1;
-    this.last = this.last
-      .then(async () => {
-        const asked = onlyNewest && number !== this.count ? null : question(this.answer);
-        if (asked === null) return;
-        const answer = /** @type {Answer} */ (await this.program.ask(asked));
-        if (isNew && answer.problem !== null) throw new Error(answer.problem);
-        this.answer = answer;
-        if (lesson !== undefined) this.lesson = lesson;
-        this.complain(this.answer.problem ?? problem ?? "");
-        this.draw(this.answer);
-      })
-      .catch((error) => {
-        this.complain(error instanceof Error ? error.message : String(error));
-      })
-      .finally(() => {
-        this.waiting -= 1;
-        // Also after an error: a student can have typed an address that is not valid.
-        if (this.waiting === 0) this.writeAddress();
-      });
-    return this.last;
+  get isAtEnd() {
+    return !this.answer || this.answer.at >= this.answer.commands.length;
   }
 
-  /** Lets the run go on until this time: first with its own further commands, and then with those of the clock. If `added` is
-   * given, it replaces the further commands. The answer has only the end of the run, and the address stays as it is, because
-   * both would get slow in a long run.
-   * @param {number} until @param {Timing} timing @param {string[] | null} added @returns {Promise<Ticked>} */
-  tick(until, timing, added) {
-    this.waiting += 1;
-    const ticked = this.last
-      .then(async () => {
-        const old = /** @type {Answer} */ (this.answer);
-        if (added && old.at < old.commands.length) this.keep();
-        const end = added ? old.at : old.commands.length;
-        const further = added ?? old.commands.slice(old.at);
-        const later = further.findIndex((command, index) => index === MOST_RECORDED || until < (timeOf(command) ?? 0));
-        const tick = {
-          at: old.at,
-          recorded: later < 0 ? further : further.slice(0, later),
-          until: later < 0 ? until : null,
-          timing,
-          held: [...this.held],
-        };
-        const ask = () =>
-          /** @type {Promise<Ticked | null>} */ (this.program.ask({ tick: { tick, window: this.window } }));
-        const answer = (await ask()) ?? (await this.program.ask(this.question(this.text, old.at)).then(ask));
-        if (answer === null) throw new Error("This page is open in too many windows. Close some of them.");
-        const { at, view } = answer;
-        const appended = [...(added ?? []).slice(0, at - old.at), ...answer.appended];
-        const [commands, comments] = [
-          old.commands.slice(0, end).concat(appended),
-          old.comments.slice(0, end).concat(appended.map(() => "")),
-        ];
-        this.answer = { ...old, at, commands, comments, view, isGlance: true };
-        this.draw(this.answer);
-        return answer;
-      })
-      .finally(() => (this.waiting -= 1));
-    this.last = ticked.then(
-      () => {},
-      () => {},
-    );
-    return ticked;
+  /** Whether the run's commands have timestamps. */
+  get isTimed() {
+    if (!this.answer) return false;
+
+    const { view, commands } = this.answer;
+    return view.time !== null || commands.some((command) => timestampOf(command) !== null);
   }
 
-  /** Shows everything about the present position. @param {string | null} [problem] */
-  refresh(problem) {
-    return this.ask((answer) => answer && this.question(this.text, answer.at), { problem });
-  }
-
-  /** Writes the run and its lesson into the history of the browser. Some browsers refuse this after 100 changes in some
-   * seconds. Then the address follows later. */
-  writeAddress() {
-    clearTimeout(this.late);
-    if (!this.answer) return;
-    try {
-      history.replaceState({ lesson: this.lesson }, "", this.hash);
-    } catch {
-      this.late = window.setTimeout(() => this.writeAddress(), 1000);
-    }
-  }
-
-  /** Keeps this run in the history of the browser, so that its Back button returns to this run. */
-  keep() {
-    this.writeAddress();
-    try {
-      history.pushState(history.state, "", location.href);
-    } catch {
-      // See `writeAddress`. The Back button then returns to an earlier run.
-    }
-  }
-
-  /** @param {string} script @param {number | null} at */
-  question(script, at) {
-    return { show: { script, at, held: [...this.held], window: this.window } };
-  }
-
-  /** Shows another run. After a link, the browser has already kept this one.
-   * @param {string} script @param {{ at?: number | null, lesson?: string | null, isLink?: boolean }} [how] */
+  /**
+   * Replaces this run with another.
+   * @param {string} script
+   * @param {OpenOptions} [options]
+   */
   open(script, { at = 0, lesson = null, isLink = false } = {}) {
-    return this.ask(
-      () => {
-        if (!isLink) this.keep();
-        this.held.clear();
-        return this.question(script, at);
-      },
-      { lesson },
-    );
+    const buildRequest = () => {
+      if (!isLink) this.pushHistory();
+      this.heldMessages.clear();
+      return { show: this.requestBody(script, at) };
+    };
+    return this.send(buildRequest, { lesson });
   }
 
-  /** Shows the run of a link, or as much of it as has arrived.
-   * @param {{ script: string, at: number, damage: string | null }} link @param {string | null} lesson */
-  async follow({ script, at, damage }, lesson) {
-    const before = this.answer;
+  /**
+   * Opens as much of a linked run as possible, and warns if the link is incomplete.
+   * @param {LinkedRun} link
+   * @param {string | null} lesson
+   */
+  async openLink({ script, at, damage }, lesson) {
+    const previousAnswer = this.answer;
     await this.open(script, { at, lesson, isLink: true });
-    const isOpen = this.answer !== before;
-    if (damage === CUT_SHORT && !isOpen) this.complain(`${damage} What is left of the link is too short to open.`);
-    else if (damage !== null || (isOpen && (this.answer?.commands.length ?? at) < at))
-      this.complain(`${damage ?? MAY_BE_CUT} ${this.problem}`.trim());
+
+    const opened = this.answer === previousAnswer ? null : this.answer;
+    const isMissingCommands = opened !== null && opened.commands.length < at;
+    if (damage === TRUNCATED && !opened) {
+      this.report(`${damage} What is left of the link is too short to open.`);
+    } else if (damage !== null || isMissingCommands) {
+      this.report(`${damage ?? POSSIBLY_TRUNCATED} ${this.problem}`.trim());
+    }
   }
 
-  /** The script up to the position. What comes after it is no longer part of the run, but stays in the history of the
-   * browser. @param {Answer} answer @param {string[]} more */
-  branch(answer, more) {
-    if (answer.at < answer.commands.length) this.keep();
-    return written(answer, answer.at) + more.map((command) => `${command}\n`).join("");
+  /**
+   * Adds a command at the current position. Any later commands are dropped, but remain in the browser's history.
+   * @param {string} command
+   * @param {boolean} deliversHeartbeats Whether heartbeats and their replies then arrive automatically.
+   */
+  append(command, deliversHeartbeats) {
+    const buildRequest = () => {
+      if (!this.answer) return null;
+      if (!this.isAtEnd) this.pushHistory();
+
+      const body = this.requestBody(`${formatScript(this.answer, this.answer.at)}${command}\n`, null);
+      return deliversHeartbeats ? { quiet: body } : { show: body };
+    };
+    return this.send(buildRequest, { discardOnProblem: true });
   }
 
-  /** Adds a command at the position. With `isQuiet`, heartbeats and their answers then arrive.
-   * @param {string} command @param {boolean} isQuiet */
-  act(command, isQuiet) {
-    return this.ask(
-      (answer) => {
-        const asked = answer && this.question(this.branch(answer, [command]), null);
-        return asked && isQuiet ? { quiet: asked.show } : asked;
-      },
-      { isNew: true },
-    );
-  }
-
-  /** Goes to the end of this run. There, lets everything happen, except that the held messages do not arrive. */
+  /** Goes to the end of the script. If already there, completes all pending work except for the held messages. */
   finish() {
-    return this.ask(
-      (answer) =>
-        answer &&
-        (answer.at < answer.commands.length
-          ? this.question(this.text, null)
-          : { finish: this.question(this.text, null).show }),
-    );
+    return this.send(() => {
+      if (!this.answer) return null;
+
+      const body = this.requestBody(this.script, null);
+      return this.isAtEnd ? { finish: body } : { show: body };
+    });
   }
 
-  /** Holds a message back, or releases it. @param {string} message */
-  hold(message) {
-    if (!this.held.delete(message)) this.held.add(message);
+  /** Goes back one step. Unlike with `goTo`, two quick calls both take effect. */
+  back() {
+    return this.send(() => this.answer && this.seekRequest(this.answer.at - 1));
+  }
+
+  /**
+   * Moves to a position. Dragging the slider causes many calls, so each one cancels those still in the queue.
+   * @param {number} position
+   */
+  goTo(position) {
+    this.seekCount += 1;
+    const seekNumber = this.seekCount;
+    return this.send(() => (seekNumber === this.seekCount ? this.seekRequest(position) : null));
+  }
+
+  /**
+   * Fetches the full answer for the current position.
+   * @param {string | null} [problem] A message to show with it.
+   */
+  refresh(problem) {
+    return this.send(() => this.answer && this.seekRequest(this.answer.at), { problem });
+  }
+
+  /** @param {string} key The `holdKey` of the message to hold or release. */
+  toggleHold(key) {
+    if (this.heldMessages.has(key)) {
+      this.heldMessages.delete(key);
+    } else {
+      this.heldMessages.add(key);
+    }
     return this.refresh();
   }
 
-  /** Goes back by one step. Two quick clicks are two steps. */
-  back() {
-    return this.ask((answer) => (answer && answer.at > 0 ? this.question(this.text, answer.at - 1) : null));
+  /**
+   * Advances to the time `until`, first with the script's remaining commands and then with those that the clock
+   * schedules. To keep long runs fast, it fetches only a partial answer and doesn't update the URL.
+   * @param {number} until
+   * @param {Timing} timing
+   * @param {string[] | null} replacement Commands that replace the rest of the script.
+   */
+  tick(until, timing, replacement) {
+    this.pendingRequests += 1;
+    const result = this.queue
+      .then(() => this.applyTick(until, timing, replacement))
+      .finally(() => {
+        this.pendingRequests -= 1;
+      });
+
+    // The caller handles any error, and the queue carries on either way.
+    const ignore = () => {};
+    this.queue = result.then(ignore, ignore);
+    return result;
   }
 
-  /** Goes to another position of the same run. @param {number} at */
-  go(at) {
-    const isThere = (/** @type {Answer | null} */ answer) => answer !== null && 0 <= at && at <= answer.commands.length;
-    return this.ask((answer) => (isThere(answer) ? this.question(this.text, at) : null), { onlyNewest: true });
+  /**
+   * @private
+   * @param {number} until
+   * @param {Timing} timing
+   * @param {string[] | null} replacement
+   */
+  async applyTick(until, timing, replacement) {
+    const previous = /** @type {Answer} */ (this.answer);
+    if (replacement && !this.isAtEnd) this.pushHistory();
+
+    // The clock may schedule its own commands only once the recorded ones have run out.
+    const remaining = replacement ?? previous.commands.slice(previous.at);
+    const recorded = commandsDueBy(until, remaining);
+    const isExhausted = recorded.length === remaining.length;
+    const tick = { at: previous.at, recorded, until: isExhausted ? until : null, timing, held: [...this.heldMessages] };
+    const result = await this.requestTick(tick);
+
+    const keptCount = replacement ? previous.at : previous.commands.length;
+    const appliedReplacement = replacement?.slice(0, result.at - previous.at) ?? [];
+    const newCommands = [...appliedReplacement, ...result.appended];
+    this.answer = {
+      ...previous,
+      at: result.at,
+      view: result.view,
+      commands: previous.commands.slice(0, keptCount).concat(newCommands),
+      comments: previous.comments.slice(0, keptCount).concat(newCommands.map(() => "")),
+      isPartial: true,
+    };
+
+    this.onAnswer(this.answer);
+    return result;
+  }
+
+  /**
+   * @private
+   * @param {{ at: number }} tick
+   * @returns {Promise<TickResult>}
+   */
+  async requestTick(tick) {
+    const request = { tick: { tick, window: this.windowId } };
+    const result = await this.program.request(request);
+    if (result !== null) return result;
+
+    // The program no longer has this window's run at that position, so send the whole script and try again.
+    await this.program.request({ show: this.requestBody(this.script, tick.at) });
+    const retryResult = await this.program.request(request);
+    if (retryResult === null) throw new Error("This page is open in too many windows. Close some of them.");
+    return retryResult;
+  }
+
+  /**
+   * Queues a request and draws its answer. Errors are shown to the student instead of being thrown.
+   * @private
+   * @param {() => object | null} buildRequest Called once all earlier requests are done, because it may depend on their
+   *   answers. It returns `null` to skip the request.
+   * @param {object} [options]
+   * @param {boolean} [options.discardOnProblem] Leaves the run unchanged if a command is impossible.
+   * @param {string | null} [options.lesson] The lesson to switch to.
+   * @param {string | null} [options.problem] A message to show if the answer has none of its own.
+   */
+  send(buildRequest, { discardOnProblem = false, lesson, problem } = {}) {
+    const exchange = async () => {
+      const request = buildRequest();
+      if (request === null) return;
+
+      /** @type {Answer} */
+      const answer = await this.program.request(request);
+      if (discardOnProblem && answer.problem !== null) throw new Error(answer.problem);
+
+      this.answer = answer;
+      if (lesson !== undefined) this.lesson = lesson;
+      this.report(answer.problem ?? problem ?? "");
+      this.onAnswer(answer);
+    };
+
+    this.pendingRequests += 1;
+    this.queue = this.queue
+      .then(exchange)
+      .catch((error) => this.report(error instanceof Error ? error.message : String(error)))
+      .finally(() => {
+        this.pendingRequests -= 1;
+        // Do this after an error too, because the student may have typed an invalid URL.
+        if (this.pendingRequests === 0) this.updateUrl();
+      });
+    return this.queue;
+  }
+
+  /**
+   * Returns the request that shows a position in this run, or `null` if there is no such position.
+   * @private
+   * @param {number} position
+   */
+  seekRequest(position) {
+    const exists = this.answer !== null && position >= 0 && position <= this.answer.commands.length;
+    return exists ? { show: this.requestBody(this.script, position) } : null;
+  }
+
+  /**
+   * @private
+   * @param {string} script
+   * @param {number | null} at A position, or `null` for the end.
+   */
+  requestBody(script, at) {
+    return { script, at, held: [...this.heldMessages], window: this.windowId };
+  }
+
+  /**
+   * @private
+   * @param {string} problem
+   */
+  report(problem) {
+    this.problem = problem;
+    this.onProblem(problem);
+  }
+
+  /**
+   * Stores the run and its lesson in the current history entry.
+   * @private
+   */
+  updateUrl() {
+    clearTimeout(this.historyRetryTimer);
+    if (!this.answer) return;
+
+    try {
+      history.replaceState({ lesson: this.lesson }, "", this.hash);
+    } catch {
+      // Some browsers allow only 100 changes within a few seconds.
+      this.historyRetryTimer = window.setTimeout(() => this.updateUrl(), HISTORY_RETRY_DELAY_MS);
+    }
+  }
+
+  /**
+   * Adds a history entry, so that the browser's Back button returns to the run as it is now.
+   * @private
+   */
+  pushHistory() {
+    this.updateUrl();
+    try {
+      history.pushState(history.state, "", location.href);
+    } catch {
+      // If the browser rejects the entry, its Back button returns to an earlier run instead.
+    }
   }
 }
 
-/** The number of commands that one tick replays at most. */
-const MOST_RECORDED = 100;
-
-/** The time in the comment after a command, as `timestamp.rs` in `paxos-board` reads it. @param {string} command */
-export function timeOf(command) {
-  const found = / {2}# at (\d{1,9}) ms(,|$)/.exec(command);
-  return found && Number(found[1]);
+/**
+ * Returns the time in a command's trailing comment, or `null` if it has none. See `timestamp.rs` in `paxos-board`.
+ * @param {string} command
+ */
+export function timestampOf(command) {
+  const match = / {2}# at (\d{1,9}) ms(,|$)/.exec(command);
+  return match ? Number(match[1]) : null;
 }
 
-/** The script with its comments, up to a position. @param {Answer} answer */
-function written({ head, commands, comments }, end = commands.length) {
-  const steps = commands
-    .slice(0, end)
-    .flatMap((command, index) => (comments[index] ? [`# ${comments[index]}`, command] : [command]));
-  return [head, "", ...steps, ""].join("\n");
+/**
+ * Returns the leading commands that are due by `time`, up to the limit for one tick.
+ * @param {number} time
+ * @param {string[]} commands
+ */
+function commandsDueBy(time, commands) {
+  const batch = commands.slice(0, MAX_REPLAYED_PER_TICK);
+  const firstLater = batch.findIndex((command) => (timestampOf(command) ?? 0) > time);
+  return firstLater < 0 ? batch : batch.slice(0, firstLater);
+}
+
+/**
+ * Writes out a script with its comments.
+ * @param {Answer} answer
+ * @param {number} [commandCount] How many of its commands to include.
+ */
+function formatScript({ head, commands, comments }, commandCount = commands.length) {
+  const lines = [head, ""];
+  for (const [index, command] of commands.slice(0, commandCount).entries()) {
+    if (comments[index]) lines.push(`# ${comments[index]}`);
+    lines.push(command);
+  }
+  return `${lines.join("\n")}\n`;
 }

@@ -1,214 +1,274 @@
-// The table of slots: a row for each node, and a column for each slot. As in the figures of the book, a vote is tinted, a vote
-// for a chosen value also has a thick border, and a learned value is filled. A gap is empty.
+// Draws the table of slots, with a row for each node and a column for each slot. As in the book's figures, a vote is
+// tinted, a vote for a chosen value also has a thick border, and a learned value is filled.
+//
+// An empty cell before a used one is a *gap* in that node's log. It isn't necessarily a hole, because the other nodes
+// may have chosen a value there.
 
-import { el, fill, get } from "./dom.js";
+import { byId, classNames, el, pluralise, setChildren } from "./dom.js";
+import { clamp } from "./layout.js";
+import { abbreviate, colourStyle } from "./values.js";
+import { allInvariantsHold, isLeader } from "./view.js";
 
-/** @import { Cell, Column, View } from "./run.js" */
+/** @import { Cell, Column, Member, View } from "./types.js" */
 
-/** Values that are colours have these hues. */
-const HUES = new Map([
-  ["blue", 255],
-  ["red", 25],
-  ["green", 150],
-  ["yellow", 90],
-]);
+/** @typedef {Column & { chosenValues: string[], conflictingValues: string[] }} AnnotatedColumn */
+/** @typedef {{ className: string, description: string, value?: string, note?: string }} CellContent */
 
-/** Equal values have equal colours, so that a column with two values stands out. @param {string} value */
-function colour(value) {
-  if (/^(no-op|white|black|grey|members \d.*|settled below .*)$/.test(value)) return "--hue: 255; --chroma: 0.02";
-  // In a split, client A and another one compete for the same slots. So A has the warm colours, and the others the cold ones.
-  const [, client, count] = /^([A-Z])(\d{1,9}):/.exec(value) ?? [];
-  if (client)
-    return `--hue: ${(client === "A" ? 40 : 215) + ((67 * Number(count) + 23 * client.charCodeAt(0) + 103) % 110)}; --chroma: 0.13`;
-  const number = [...value].reduce((sum, letter) => (2 * sum + letter.charCodeAt(0)) % 360, 0);
-  return `--hue: ${HUES.get(value) ?? (number * 101 + 15) % 360}; --chroma: 0.13`;
+const MAX_TEXT_LENGTH = 7;
+/** The space to leave beside a sticky column when scrolling, in pixels. */
+const STICKY_MARGIN = 4;
+
+/** @type {Map<string | null, string>} Each slot's cells in the previous table, as JSON. */
+let previousCells = new Map();
+
+/**
+ * @param {View} view
+ * @param {boolean} revealsChosen False while the student still has to guess whether a value is chosen.
+ */
+export function renderSlots(view, revealsChosen) {
+  const { table } = view;
+  byId("log").hidden = table === null;
+  if (table === null) return;
+
+  const columns = table.columns.map((column) => ({
+    ...column,
+    chosenValues: revealsChosen ? chosenValuesIn(column, view) : [],
+    conflictingValues: conflictingValuesIn(column, view),
+  }));
+
+  const headers = columns.map(columnHeader);
+  const textHeader = view.client && el("th", { scope: "col", class: "text" }, "text");
+  const headerRow = el("tr", {}, el("td"), headers, textHeader);
+  const nodeRows = view.nodes.map((_, index) => nodeRow(view, index, columns));
+
+  const pinnedIndex = columns.findIndex((column) => column.is_pinned);
+  if (pinnedIndex >= 0) {
+    for (const row of [headerRow, ...nodeRows]) {
+      // Each row starts with a cell for the node's name.
+      row.children[pinnedIndex + 1].classList.add("pinned");
+    }
+  }
+
+  const footer = columns[0]?.voters && votersFooter(columns);
+  setChildren(byId("slots"), el("table", {}, el("thead", {}, headerRow), el("tbody", {}, nodeRows), footer));
+  renderLegend(view, revealsChosen);
+  scrollToLatestChange(columns, headers);
 }
 
-/** A change of members is too long for a cell. @param {string} value */
-const short = (value) =>
-  value
-    .replace(
-      /^members \d+: ([^,]*)(?:, learners ([^,]*))?.*/,
-      (_, voters, learners) => `→ ${voters}${learners ? ` (${learners})` : ""}`,
-    )
-    .replace(/^settled below .*/, "settled");
+/**
+ * @param {Column} column
+ * @param {View} view
+ */
+function chosenValuesIn(column, view) {
+  return (view.chosen ?? []).filter(({ slot }) => slot === column.slot).map(({ value }) => value);
+}
+
+/**
+ * Returns the values that are chosen or learned in a slot if there are several, which only a bug can cause.
+ * @param {Column} column
+ * @param {View} view
+ */
+function conflictingValuesIn(column, view) {
+  // CASPaxos legitimately reuses a slot after it has removed a register.
+  if (allInvariantsHold(view)) return [];
+
+  const learnedValues = column.cells.flatMap((cell) => cell.learned?.split(", executed: ")[0] ?? []);
+  const values = new Set([...chosenValuesIn(column, view), ...learnedValues]);
+  return values.size > 1 ? [...values] : [];
+}
+
+/** @param {AnnotatedColumn} column */
+function columnHeader({ slot, conflictingValues }) {
+  const name = slot ?? "the decision";
+  if (conflictingValues.length === 0) return el("th", { scope: "col" }, name);
+
+  const conflict = conflictingValues.map(abbreviate).join(" ≠ ");
+  return el("th", { scope: "col", class: "clash" }, `✗ ${name}`, el("small", {}, conflict));
+}
+
+/**
+ * @param {View} view
+ * @param {number} nodeIndex
+ * @param {AnnotatedColumn[]} columns
+ */
+function nodeRow(view, nodeIndex, columns) {
+  const node = view.nodes[nodeIndex];
+  const star = isLeader(node) && el("span", { class: "star", role: "img", "aria-label": "elected" }, "★");
+  const header = el("th", { scope: "row" }, node.name, star);
+
+  // Only a log, whose slots are named s0, s1 and so on, can have gaps.
+  const lastUsedIndex = columns.findLastIndex(({ slot, cells }) => slot?.startsWith("s") && isUsed(cells[nodeIndex]));
+  const cells = columns.map((column, index) => {
+    const content = cellContent(column.cells[nodeIndex], node, column, index < lastUsedIndex);
+    return el("td", { class: column.conflictingValues.length > 0 && "clash" }, cellBox(content));
+  });
+
+  return el("tr", { class: node.up ? "" : "down" }, header, cells, view.client && textCell(node));
+}
+
+/**
+ * @param {Cell} cell
+ * @param {Member} node
+ * @param {AnnotatedColumn} column
+ * @param {boolean} isLaterSlotUsed
+ * @returns {CellContent}
+ */
+function cellContent(cell, node, column, isLaterSlotUsed) {
+  const { vote, learned } = cell;
+  if (cell.is_in_snapshot) return { className: "snapshot", description: "in a snapshot", note: "snapshot" };
+  if (learned !== null) return learnedContent(learned, vote, node.up && !cell.is_delivered);
+
+  if (vote) {
+    const isVoter = column.voters?.includes(node.name) ?? true;
+    const isChosen = isVoter && column.chosenValues.includes(vote.value);
+    const className = classNames("vote", isChosen && "chosen", !vote.is_synced && "unsafe");
+    return { className, description: describeVote(vote), value: vote.value, note: vote.ballot };
+  }
+
+  return isLaterSlotUsed ? { className: "gap", description: "a gap" } : { className: "", description: "empty" };
+}
+
+/**
+ * @param {string} learned The value, possibly followed by the result of executing it.
+ * @param {Cell["vote"]} vote
+ * @param {boolean} awaitsExecution
+ * @returns {CellContent}
+ */
+function learnedContent(learned, vote, awaitsExecution) {
+  const [value, result] = learned.split(/, (?=executed: )/);
+
+  let description = `learned ${learned}`;
+  if (awaitsExecution) description += ", not executed";
+  if (vote) description += `, ${describeVote(vote)}`;
+
+  const voteNote = vote && vote.value !== value ? `voted ${abbreviate(vote.value)}` : vote?.ballot;
+  const note = awaitsExecution ? "waits" : (result ?? voteNote);
+  return { className: "learned", description, value, note };
+}
+
+/** @param {NonNullable<Cell["vote"]>} vote */
+function describeVote(vote) {
+  return `voted for ${vote.value} in ${vote.ballot}${vote.is_synced ? "" : ", not on disk yet"}`;
+}
+
+/** @param {CellContent} content */
+function cellBox({ className, description, value = "", note = "" }) {
+  const attributes = {
+    class: `cell ${className}`,
+    style: colourStyle(value),
+    title: description,
+    role: "img",
+    "aria-label": description,
+  };
+  return el("div", attributes, el("b", {}, abbreviate(value)), el("small", {}, note));
+}
+
+/**
+ * Shows the state of the node's application.
+ * @param {Member} node
+ */
+function textCell({ text, is_text_wrong: isWrong }) {
+  const attributes = { class: "text", title: text ?? false };
+  const quoted = `“${truncateStart(text ?? "")}”`;
+
+  if (isWrong) return el("td", attributes, el("span", { class: "harm" }, `✗ ${quoted}`));
+  return el("td", attributes, text === null ? "down" : quoted);
+}
+
+/**
+ * Keeps the end of a long text, because that is where commands append.
+ * @param {string} text
+ */
+function truncateStart(text) {
+  const characters = [...text];
+  if (characters.length <= MAX_TEXT_LENGTH) return text;
+  return `…${characters.slice(-(MAX_TEXT_LENGTH - 1)).join("")}`;
+}
+
+/**
+ * Lists each slot's voters. Neighbouring slots with the same voters share a cell.
+ * @param {Column[]} columns
+ */
+function votersFooter(columns) {
+  /** @type {{ names: string | undefined, mayChange: boolean, span: number }[]} */
+  const groups = [];
+  for (const { voters, may_change: mayChange } of columns) {
+    const names = voters?.join(" ");
+    const last = groups.at(-1);
+    if (last && last.names === names && last.mayChange === mayChange) {
+      last.span += 1;
+    } else {
+      groups.push({ names, mayChange, span: 1 });
+    }
+  }
+
+  const cells = groups.map(({ names, mayChange, span }) => {
+    const caveat = mayChange && `${names}, unless a membership change is chosen in an earlier slot that is still open`;
+    const attributes = { colspan: String(span), class: mayChange ? "open" : "", title: caveat, "aria-label": caveat };
+    return el("td", attributes, el("span", {}, mayChange ? `${names} ?` : names));
+  });
+  return el("tfoot", { id: "voters" }, el("tr", {}, el("th", { scope: "row" }, "voters"), cells));
+}
+
+/**
+ * Explains the styles of the cells. The rarer ones are listed only if the table uses them.
+ * @param {View} view
+ * @param {boolean} revealsChosen
+ */
+function renderLegend(view, revealsChosen) {
+  const isRaft = view.protocol.endsWith("raft");
+  const omittedCount = view.table?.earlier ?? 0;
+  /** @param {string} selector */
+  const tableHas = (selector) => byId("slots").querySelector(selector) !== null;
+
+  setChildren(
+    byId("legend"),
+    legendEntry("vote", isRaft ? "stored" : "voted"),
+    revealsChosen && view.chosen && legendEntry("vote chosen", "chosen"),
+    legendEntry("learned", isRaft ? "known to be committed" : "learned"),
+    tableHas(".unsafe") && legendEntry("vote unsafe", "not on disk yet"),
+    tableHas(".gap") && legendEntry("gap", "gap in this node's log"),
+    tableHas(".open") && el("span", { class: "open" }, "? voters can still change"),
+    tableHas(".clash") && el("b", { class: "bad" }, "✗ two values in one slot"),
+    tableHas(".harm") && el("b", { class: "bad" }, "✗ text doesn't match the log"),
+    view.time && view.client && el("span", {}, "A1:x is client A's command 1: append x"),
+    omittedCount > 0 && el("span", {}, `${pluralise(omittedCount, "earlier slot")} not shown`),
+  );
+}
+
+/**
+ * @param {string} className
+ * @param {string} meaning
+ */
+function legendEntry(className, meaning) {
+  return el("span", {}, el("i", { class: `cell ${className}` }), meaning);
+}
+
+/**
+ * Scrolls to the first slot with a conflict, or else to the last slot that has changed.
+ * @param {Column[]} columns
+ * @param {HTMLElement[]} headers
+ */
+function scrollToLatestChange(columns, headers) {
+  const changedIndex = columns.findLastIndex(
+    ({ slot, cells }) => cells.some(isUsed) && previousCells.get(slot) !== JSON.stringify(cells),
+  );
+  previousCells = new Map(columns.map(({ slot, cells }) => [slot, JSON.stringify(cells)]));
+
+  const target = headers.find((header) => header.matches(".clash")) ?? headers[changedIndex];
+  if (!target) return;
+
+  // Sticky columns cover both edges: the names and the pinned slot on the left, and the texts on the right.
+  const container = byId("slots");
+  /** @param {string} selector */
+  const stickyWidth = (selector) => (container.querySelector(selector)?.clientWidth ?? 0) + STICKY_MARGIN;
+
+  const minScroll = target.offsetLeft + target.offsetWidth + stickyWidth(".text") - container.clientWidth;
+  const maxScroll = target.offsetLeft - stickyWidth("thead td") - stickyWidth(".pinned");
+  container.scrollLeft = clamp(container.scrollLeft, minScroll, maxScroll);
+}
 
 /** @param {Cell} cell */
-const isUsed = (cell) => cell.vote !== null || cell.learned !== null || cell.is_in_snapshot;
-
-/** @param {Cell} cell @param {boolean} isGap @param {boolean} isUp @param {boolean} hasRivals @param {string[]} chosen */
-function cell(
-  { vote, learned, is_delivered: isDelivered, is_in_snapshot: isInSnapshot },
-  isGap,
-  isUp,
-  hasRivals,
-  chosen,
-) {
-  const box = (/** @type {string} */ look, /** @type {string} */ says, value = "", note = "") =>
-    el(
-      "td",
-      { class: hasRivals && "clash" },
-      el(
-        "div",
-        { class: `cell ${look}`, role: "img", "aria-label": says, title: says, style: colour(value) },
-        el("b", {}, short(value)),
-        el("small", {}, note),
-      ),
-    );
-  const voted = vote && `voted for ${vote.value} in ${vote.ballot}${vote.is_synced ? "" : ", not on disk yet"}`;
-  if (isInSnapshot) return box("snapshot", "in a snapshot", "", "snapshot");
-  if (learned !== null) {
-    const waits = isUp && !isDelivered;
-    const [value, result] = learned.split(/, (?=executed: )/);
-    const note = vote === null || vote.value === value ? vote?.ballot : `voted ${short(vote.value)}`;
-    return box(
-      "learned",
-      [`learned ${learned}`, waits && "not executed", voted].filter(Boolean).join(", "),
-      value,
-      waits ? "waits" : (result ?? note),
-    );
-  }
-  if (vote && voted)
-    return box(
-      `vote${chosen.includes(vote.value) ? " chosen" : ""}${vote.is_synced ? "" : " unsafe"}`,
-      voted,
-      vote.value,
-      vote.ballot,
-    );
-  return isGap ? box("gap", "a gap") : box("", "empty");
+function isUsed(cell) {
+  return cell.vote !== null || cell.learned !== null || cell.is_in_snapshot;
 }
-
-/** The voters of the slots. Slots with the same voters share a cell. @param {Column[]} columns */
-function voters(columns) {
-  const texts = columns.map((column) => `${column.voters?.join(" ")}${column.may_change ? " ?" : ""}`);
-  const starts = texts.flatMap((text, index) => (text === texts[index - 1] ? [] : index));
-  const span = (/** @type {number} */ start, /** @type {number} */ index) => {
-    const says =
-      columns[start].may_change &&
-      `${columns[start].voters?.join(" ")}, unless a membership change is chosen in an earlier slot that is still open`;
-    return el(
-      "td",
-      {
-        colspan: String((starts[index + 1] ?? texts.length) - start),
-        class: says ? "open" : "",
-        title: says,
-        "aria-label": says,
-      },
-      el("span", {}, texts[start]),
-    );
-  };
-  return el("tfoot", { id: "voters" }, el("tr", {}, el("th", { scope: "row" }, "voters"), starts.map(span)));
-}
-
-/** The values that are chosen or learned in a slot, if there are several. This must never happen.
- * @param {View} view @param {Column} column */
-function rivals({ chosen, invariants }, { slot, cells }) {
-  // CASPaxos uses a slot again after it has removed a register.
-  if (invariants.every((light) => light.broken_by === null)) return [];
-  const learned = cells.flatMap((cell) => cell.learned?.split(", executed: ")[0] ?? []);
-  const values = [
-    ...new Set([...(chosen ?? []).filter((it) => it.slot === slot).map(({ value }) => value), ...learned]),
-  ];
-  return values.length > 1 ? values : [];
-}
-
-/** The content of each slot in the last table. @type {Map<string | null, string>} */
-let before = new Map();
-
-/** Draws the table, and scrolls to the last slot that has changed. @param {View} view
- * @param {boolean} isAnswered  Until the student has answered the question, the table does not show whether a value is chosen. */
-export function slots(view, isAnswered) {
-  const { table, nodes, client, protocol, time } = view;
-  get("log").hidden = table === null;
-  if (table === null) return;
-  const { columns, earlier } = table;
-  const clashes = columns.map((column) => rivals(view, column));
-  const known = isAnswered ? view.chosen : null;
-  const chosen = columns.map(({ slot }) => (known ?? []).filter((it) => it.slot === slot).map(({ value }) => value));
-  const row = (
-    /** @type {View["nodes"][number]} */ { name, up, leads, text, is_text_wrong: isWrong },
-    /** @type {number} */ index,
-  ) => {
-    const last = columns.findLastIndex(({ slot, cells }) => slot?.startsWith("s") && isUsed(cells[index]));
-    return el(
-      "tr",
-      { class: up ? "" : "down" },
-      el(
-        "th",
-        { scope: "row" },
-        name,
-        up && leads !== null && el("span", { class: "star", role: "img", "aria-label": "elected" }, "★"),
-      ),
-      columns.map(({ cells, voters }, place) =>
-        cell(
-          cells[index],
-          place < last,
-          up,
-          clashes[place].length > 0,
-          voters?.includes(name) === false ? [] : chosen[place],
-        ),
-      ),
-      client &&
-        el(
-          "td",
-          { class: "text", title: text ?? false },
-          isWrong
-            ? el("span", { class: "harm" }, `✗ “${ending(text ?? "", 7)}”`)
-            : text === null
-              ? "down"
-              : `“${ending(text, 7)}”`,
-        ),
-    );
-  };
-  const heads = columns.map(({ slot }, place) =>
-    clashes[place].length === 0
-      ? el("th", { scope: "col" }, slot ?? "the decision")
-      : el(
-          "th",
-          { scope: "col", class: "clash" },
-          `✗ ${slot ?? "the decision"}`,
-          el("small", {}, clashes[place].map(short).join(" ≠ ")),
-        ),
-  );
-  const parent = get("slots");
-  const rows = [
-    el("tr", {}, el("td"), heads, client && el("th", { scope: "col", class: "text" }, "text")),
-    ...nodes.map(row),
-  ];
-  const pinned = columns.findIndex((column) => column.is_pinned);
-  if (pinned >= 0) rows.forEach((it) => it.children[pinned + 1].classList.add("pinned"));
-  fill(
-    parent,
-    el("table", {}, el("thead", {}, rows[0]), el("tbody", {}, rows.slice(1)), columns[0]?.voters && voters(columns)),
-  );
-  const key = (/** @type {string} */ look, /** @type {string} */ text) =>
-    el("span", {}, el("i", { class: `cell ${look}` }), text);
-  const isRaft = protocol.endsWith("raft");
-  fill(
-    get("legend"),
-    key("vote", isRaft ? "stored" : "voted"),
-    known && key("vote chosen", "chosen"),
-    key("learned", isRaft ? "known to be committed" : "learned"),
-    parent.querySelector(".unsafe") && key("vote unsafe", "not on disk yet"),
-    parent.querySelector(".gap") && key("gap", "gap in this node's log"),
-    parent.querySelector(".open") && el("span", { class: "open" }, "? voters can still change"),
-    parent.querySelector(".clash") && el("b", { class: "bad" }, "✗ two values in one slot"),
-    parent.querySelector(".harm") && el("b", { class: "bad" }, "✗ text doesn't match the log"),
-    time && client && el("span", {}, "A1:x is client A's command 1: append x"),
-    earlier > 0 && el("span", {}, `${earlier} earlier ${earlier === 1 ? "slot" : "slots"} not shown`),
-  );
-  const changed =
-    heads.find((head) => head.matches(".clash")) ??
-    heads[columns.findLastIndex(({ slot, cells }) => cells.some(isUsed) && before.get(slot) !== JSON.stringify(cells))];
-  before = new Map(columns.map(({ slot, cells }) => [slot, JSON.stringify(cells)]));
-  if (!changed) return;
-  // The names and the texts stay at the two edges, and cover the slots there.
-  const [names, texts, kept] = ["thead td", ".text", ".pinned"].map(
-    (edge) => (parent.querySelector(edge)?.clientWidth ?? 0) + 4,
-  );
-  const least = changed.offsetLeft + changed.offsetWidth + texts - parent.clientWidth;
-  parent.scrollLeft = Math.min(Math.max(parent.scrollLeft, least), changed.offsetLeft - names - kept);
-}
-
-/** Commands append, so the end of a long text says most. @param {string} text @param {number} most */
-const ending = (text, most) => ([...text].length > most ? `…${[...text].slice(1 - most).join("")}` : text);

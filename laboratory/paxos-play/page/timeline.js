@@ -1,13 +1,17 @@
-// What has happened in a run with a clock: a strip with the outages and elections, and the last moments in words.
+// Shows the history of a timed run: a strip that marks outages and elections, the status of the service, and a list of
+// the latest events, called *moments*.
 
-import { el, fill, get, label } from "./dom.js";
+import { byId, el, setChildren, setText } from "./dom.js";
+import { allInvariantsHold } from "./view.js";
 
-/** @import { Moment, Outage, View } from "./run.js" */
+/** @import { Moment, Outage, View } from "./types.js" */
 
-/** The milliseconds that the strip shows. */
-const SPAN = 1500;
-/** The signs of the moments. Their shapes differ, so that no colour is needed to tell them apart. */
-const MARKS = new Map([
+/** The simulated time that fits on the strip. */
+const STRIP_DURATION_MS = 1500;
+const MAX_LISTED_MOMENTS = 8;
+
+/** Symbols that distinguish the kinds of moment without relying on colour. */
+const SYMBOLS = new Map([
   ["crash", "✕"],
   ["cut", "✂"],
   ["repair", "↺"],
@@ -19,89 +23,113 @@ const MARKS = new Map([
   ["rivals", "⚠"],
   ["answer", "✓"],
 ]);
-/** The number of moments in the list. */
-const SHOWN = 8;
+const KINDS_ON_STRIP = ["crash", "cut", "repair", "election", "needless", "leader"];
 
-/** What the page has drawn last. Most commands change nothing of it. */
-let drawn = "";
+/** Identifies what is currently drawn. Most commands don't change it, so they need no redraw. */
+let lastFingerprint = "";
 
-/** @param {Outage} outage */
-const gap = ({ since, ended }) =>
-  el(
-    "span",
-    { class: "outage", style: `--at: ${since}; --end: ${ended ?? "var(--now)"}` },
-    el("b", {}, ended === null ? "down" : `${ended - since} ms`),
-  );
+/**
+ * @param {View} view
+ * @param {(position: number) => void} goTo
+ */
+export function renderTimeline(view, goTo) {
+  const { moments = [], status = "", outages = [], elections = 0, needless = 0 } = view.time ?? {};
+  const hasClient = view.client !== null;
+  const isSafe = allInvariantsHold(view);
+  const isIdle = view.messages.length === 0 && view.time?.countdowns.length === 0;
 
-/** @param {number} at @param {string} kind */
-const mark = (at, kind) =>
-  at > 0 &&
-  ["crash", "cut", "repair", "election", "needless", "leader"].includes(kind) &&
-  el("span", { class: `mark ${kind}`, style: `--at: ${at}` }, MARKS.get(kind));
+  const history = [moments.at(-1), moments.map((moment) => moment.times), outages.at(-1), elections];
+  const fingerprint = JSON.stringify([history, status, isSafe, isIdle, hasClient]);
+  if (fingerprint === lastFingerprint) return;
+  lastFingerprint = fingerprint;
 
-/** @param {View} view @param {(at: number) => void} go */
-export function timeline({ time, client, invariants, messages }, go) {
-  const { moments = [], status = "", outages = [], elections = 0, needless = 0 } = time ?? {};
-  const isSafe = invariants.every((light) => light.broken_by === null);
-  const isIdle = messages.length === 0 && time?.countdowns.length === 0;
-  const now = JSON.stringify([
-    moments.at(-1),
-    moments.map(({ times }) => times),
-    status,
-    outages.at(-1),
-    elections,
-    isSafe,
-    isIdle,
-    client === null,
-  ]);
-  if (now === drawn) return;
-  drawn = now;
-  get("strip").hidden = client === null;
-  fill(get("band"), outages.map(gap));
-  fill(
-    get("marks"),
-    moments.flatMap(({ at, again, kind }) => [at, ...again].map((time) => mark(time, kind))),
-  );
-  const count = (/** @type {string} */ name, /** @type {number} */ number, look = "") =>
-    el("span", { class: look }, `${name}: `, el("b", {}, String(number)));
-  fill(
-    get("counts"),
-    client && [count("Elections", elections), count("needless", needless, needless > 0 ? "bad" : "")],
+  byId("strip").hidden = !hasClient;
+  setChildren(byId("band"), outages.map(outageBar));
+  setChildren(byId("marks"), moments.flatMap(stripMarkers));
+  setChildren(
+    byId("counts"),
+    hasClient && [counter("Elections", elections), counter("needless", needless, needless > 0 ? "bad" : "")],
     el("b", { class: isSafe ? "good" : "bad" }, isSafe ? "✓ All invariants hold" : "✗ An invariant is violated"),
   );
-  const said = (/** @type {Moment} */ { at, step, kind, text, times, again }) =>
-    el(
-      "li",
-      { class: kind },
-      el(
-        "button",
-        {
-          type: "button",
-          click: () => go(step),
-          "data-key": `moment ${step} ${text}`,
-          "aria-label": `Go back to ${at} ms`,
-        },
-        `${at} ms`,
-      ),
-      el("span", { class: "symbol", "aria-hidden": "true" }, MARKS.get(kind) ?? ""),
-      el("span", {}, text, " ", times > 1 && el("i", {}, `(${times - 1} more like this, until ${again.at(-1)} ms)`)),
-    );
-  // The present cause of an outage stays below the picture, however much happens.
-  label("status", status);
-  get("status").className = client && outages.at(-1)?.ended !== null ? "up" : "down";
-  // A pause must not fold the control that ends this outage.
-  get("settings").classList.toggle("needed", status.includes("raise the timeout"));
-  const present = moments.findLast(({ text }) => text === status);
-  const others = moments.filter((moment) => moment !== present);
-  fill(get("moments"), others.slice(-SHOWN).reverse().map(said));
-  get("idle").hidden = !isIdle;
-  // A screen reader reads only the status and the newest moment.
-  label("newest", others.at(-1)?.text ?? "");
+
+  const isInOutage = outages.at(-1)?.ended === null;
+  setText("status", status);
+  byId("status").className = hasClient && !isInOutage ? "up" : "down";
+  byId("idle").hidden = !isIdle;
+  // Keep the sliders visible during a pause if the student needs them to end the outage.
+  byId("settings").classList.toggle("needed", status.includes("raise the timeout"));
+
+  renderMoments(moments, status, goTo);
 }
 
-/** Moves the strip to the time `now`. @param {number} now */
-export function slide(now) {
-  get("strip").style.cssText =
-    `--now: ${now.toFixed(1)}; --start: ${Math.max(now - SPAN, 0).toFixed(1)}; --span: ${SPAN}`;
-  get("time").textContent = `${Math.floor(now).toLocaleString("en")} ms`;
+/**
+ * Scrolls the strip to the current time.
+ * @param {number} now The simulated time in milliseconds.
+ */
+export function scrollTimeline(now) {
+  const start = Math.max(now - STRIP_DURATION_MS, 0);
+  byId("strip").style.cssText = `--now: ${now.toFixed(1)}; --start: ${start.toFixed(1)}; --span: ${STRIP_DURATION_MS}`;
+  byId("time").textContent = `${Math.floor(now).toLocaleString("en")} ms`;
+}
+
+/**
+ * Lists the latest moments, newest first, except for the one that the status line already shows.
+ * @param {Moment[]} moments
+ * @param {string} status
+ * @param {(position: number) => void} goTo
+ */
+function renderMoments(moments, status, goTo) {
+  const statusMoment = moments.findLast((moment) => moment.text === status);
+  const listed = moments.filter((moment) => moment !== statusMoment).slice(-MAX_LISTED_MOMENTS);
+  const items = listed.map((moment) => momentItem(moment, goTo));
+  setChildren(byId("moments"), items.reverse());
+
+  // A screen reader announces only the status and the newest moment.
+  setText("newest", listed.at(-1)?.text ?? "");
+}
+
+/**
+ * @param {Moment} moment
+ * @param {(position: number) => void} goTo
+ */
+function momentItem({ at, step, kind, text, times, again: recurrences }, goTo) {
+  const timeButton = el(
+    "button",
+    {
+      type: "button",
+      "data-key": `moment ${step} ${text}`,
+      "aria-label": `Go back to ${at} ms`,
+      click: () => goTo(step),
+    },
+    `${at} ms`,
+  );
+  const symbol = el("span", { class: "symbol", "aria-hidden": "true" }, SYMBOLS.get(kind) ?? "");
+  const recurrenceNote = times > 1 && el("i", {}, `(${times - 1} more like this, until ${recurrences.at(-1)} ms)`);
+
+  return el("li", { class: kind }, timeButton, symbol, el("span", {}, text, " ", recurrenceNote));
+}
+
+/** @param {Outage} outage */
+function outageBar({ since, ended }) {
+  const label = ended === null ? "down" : `${ended - since} ms`;
+  return el("span", { class: "outage", style: `--at: ${since}; --end: ${ended ?? "var(--now)"}` }, el("b", {}, label));
+}
+
+/**
+ * Returns a marker for each occurrence of a moment since the clock started.
+ * @param {Moment} moment
+ */
+function stripMarkers({ at, again: recurrences, kind }) {
+  if (!KINDS_ON_STRIP.includes(kind)) return [];
+
+  const times = [at, ...recurrences].filter((time) => time > 0);
+  return times.map((time) => el("span", { class: `mark ${kind}`, style: `--at: ${time}` }, SYMBOLS.get(kind)));
+}
+
+/**
+ * @param {string} name
+ * @param {number} count
+ */
+function counter(name, count, className = "") {
+  return el("span", { class: className }, `${name}: `, el("b", {}, String(count)));
 }

@@ -1,301 +1,526 @@
-// Shows a lesson: its goal, what is still missing, and what the student picks.
+// Leads the student through a lesson: shows its goal, asks its questions and gives the verdict. `lessons.js` describes
+// the three kinds of lesson, which are tasks, quizzes and trials.
 
-import { el, fill, get, label } from "./dom.js";
-import { ask } from "./guide.js";
-import { LESSONS, commandsOf, finish, scriptOf } from "./lessons.js";
+import { collapsible } from "./controls.js";
+import { byId, el, inputById, selectById, setChildren, setEnabled, setText } from "./dom.js";
+import { askQuestion, clearQuestion } from "./guide.js";
+import { LESSONS, commandsOf, lessonNumber, markFinished, scriptOf } from "./lessons.js";
 import { isInBook } from "./program.js";
 
-/** @import { Answer, Timing } from "./run.js" */
-/** @import { Lesson, Quiz, Task, Trial, Way } from "./lessons.js" */
-/** @typedef {{ label: string, way: Way, outcome?: string }} Picked */
+/** @import { Clock } from "./clock.js" */
+/** @import { Branch, Lesson, Quiz, Task, Trial } from "./lessons.js" */
+/** @import { OpenOptions } from "./run.js" */
+/** @import { Answer, Time, View } from "./types.js" */
+
+/** @typedef {{ label: string, branch: Branch, outcome?: string }} QuizPick */
+/** @typedef {{ isCorrect: boolean, grading: string, outcome: string, advice: string | null }} TrialVerdict */
+
+/**
+ * The parts of the page that the tutor controls.
+ * @typedef {object} TutorPage
+ * @property {(script: string, options: OpenOptions) => Promise<void>} openRun
+ * @property {() => void} togglePlayback
+ * @property {(message: string) => void} showMessage
+ * @property {Clock} clock
+ */
 
 export class Tutor {
-  /** The run that the student has picked, if the page shows it. @type {Picked | null} */
-  picked = null;
-  /** How many questions of each lesson the student has answered correctly. @type {Map<Lesson, number>} */
-  answered = new Map();
+  /** @type {string[] | null} The words in the lesson's `needs`, or `null` if the page shows all its controls. */
+  neededControls = null;
 
-  /** The picks of the student in a trial, by their positions. @type {number[]} */
-  predicted = [];
-  /** What the page says about a trial that has ended. @type {(() => void) | null} */
+  /** @type {Map<Lesson, number>} How many questions of each quiz the student has answered correctly. */
+  correctCounts = new Map();
+
+  /** @type {QuizPick | null} The pick whose branch is on display. */
+  currentPick = null;
+
+  /** @type {number[]} The index of the student's pick for each prediction made in the current trial. */
+  predictedPicks = [];
+
+  /** @type {TrialVerdict | null} Set once the current trial has ended. */
   verdict = null;
-  /** The words of the lesson's `needs`. `null` if the page shows everything. @type {string[] | null} */
-  needs = null;
 
-  /** `open` begins another run, `play` plays it, and `tell` shows a message.
-   * @param {{ open: (script: string, how: { at: number, lesson: string, isLink?: boolean, timing?: Timing }) => Promise<void>, play: () => void,
-   *   tell: (message: string) => void, clock: import("./clock.js").Clock }} page */
+  /** @param {TutorPage} page */
   constructor(page) {
     this.page = page;
   }
 
-  /** The student has left the run of the pick. */
-  forget() {
-    this.picked = null;
-    this.predicted = [];
+  /** Whether a question is open, so that anything that would give away its answer is hidden. */
+  get isAwaitingPick() {
+    return "unseen" in document.body.dataset;
+  }
+
+  /**
+   * Whether the current lesson shows the button for a command.
+   * @param {string} command
+   */
+  offers(command) {
+    const needed = this.neededControls;
+    return needed === null || command.split(" ").some((word) => needed.includes(word));
+  }
+
+  /** Forgets the picks and predictions when the student leaves the run that they were about. */
+  clearPicks() {
+    this.currentPick = null;
+    this.predictedPicks = [];
     this.verdict = null;
   }
 
-  /** When the clock must stop, because the run of a trial ends. @param {string | null} title @param {Answer | null} answer */
-  end(title, answer) {
-    const [lesson, time] = [LESSONS.find((it) => it.title === title), answer?.view.time];
-    return lesson &&
-      time &&
-      !this.verdict &&
-      "predictions" in lesson &&
-      this.predicted.length === lesson.predictions.length
-      ? lesson.end(time)
-      : Infinity;
+  /**
+   * Starts a lesson from its first question.
+   * @param {Lesson} lesson
+   * @param {OpenOptions} [options]
+   */
+  startLesson(lesson, options) {
+    this.correctCounts.delete(lesson);
+    if ("questions" in lesson) inputById("quiet").checked = !lesson.isAboutHeartbeats;
+    if ("predictions" in lesson) selectById("speed").value = lesson.speed;
+
+    return this.openScene(lesson, options);
   }
 
-  /** Shows the lesson with this title, or none. Returns whether it has questions of its own.
-   * @param {string | null} title @param {Answer} answer
-   * @param {boolean | null} isRight  The student's answer to "Is a value chosen now?". */
-  show(title, answer, isRight) {
-    const lesson = LESSONS.find((it) => it.title === title);
-    get("lesson").hidden = !lesson;
-    delete document.body.dataset.unseen;
-    get("everything").hidden = !lesson;
-    this.needs = lesson && !(/** @type {HTMLInputElement} */ (get("all")).checked) ? lesson.needs.split(" ") : null;
-    if (this.needs) document.body.dataset.needs = this.needs.join(" ");
-    else delete document.body.dataset.needs;
-    /** @type {HTMLFieldSetElement} */ (get("settings")).disabled = this.predicted.length > 0;
-    if (!answer.isGlance)
-      fill(
-        get("help"),
-        lesson &&
-          el(
-            "details",
-            { "data-key": `hint ${title}` },
-            el("summary", {}, "Hint for this lesson"),
-            el("p", {}, lesson.hint),
-            el("p", {}, chapter(lesson)),
-            "solution" in lesson && button("Show a solution", () => void this.solve(lesson)),
-          ),
-      );
+  /**
+   * Opens the run that leads up to the lesson's current question.
+   * @param {Lesson} lesson
+   * @param {OpenOptions} [options]
+   */
+  async openScene(lesson, options) {
+    const script = "questions" in lesson ? this.sceneScript(lesson) : lesson.script;
+    await this.page.openRun(script, { ...options, at: commandsOf(script).length, lesson: lesson.title });
+    if (this.isAwaitingPick) focusQuestion();
+  }
+
+  /**
+   * Shows the lesson with this title, or hides the lesson's elements if there is none.
+   * @param {string | null} title
+   * @param {Answer} answer
+   * @param {boolean | null} guessResult Whether the student's guess at "Is a value chosen now?" was correct.
+   * @returns {boolean} Whether the lesson has taken over the question area.
+   */
+  show(title, answer, guessResult) {
+    const lesson = findLesson(title);
+    this.updateControls(lesson);
+    if (!answer.isPartial) setChildren(byId("help"), lesson && this.hintPanel(lesson));
     if (!lesson) return false;
+
+    if ("solution" in lesson) return this.showTask(lesson, answer, guessResult);
+
+    clearQuestion();
     if ("predictions" in lesson) {
       this.showTrial(lesson, answer);
-      return true;
+    } else if (this.currentPick) {
+      this.showPickResult(lesson, answer, this.currentPick);
+    } else {
+      this.showQuizQuestion(lesson, answer);
     }
-    if ("questions" in lesson) {
-      ask("", [], () => {});
-      if (this.picked) this.showPick(lesson, answer, this.picked);
-      else this.showQuestion(lesson, answer);
-      return true;
-    }
-    const lacks = missing(lesson, answer, isRight);
-    if (lacks === null) this.showReached(lesson, [lesson.rule]);
-    else say(`${title}: ${lesson.goal}`, [el("small", {}, lacks)]);
-    if (lesson.isAsked || !this.needs) return false;
-    ask("", [], () => {});
     return true;
   }
 
-  /** @param {Trial} trial @param {Answer} answer */
-  showTrial(trial, answer) {
-    const { predictions, script, title, goal } = trial;
-    const { clock } = this.page;
-    const {
-      view,
-      view: { time },
-    } = answer;
-    const again = (/** @type {string} */ text) => button(text, () => this.begin(trial, false, clock.timing));
-    const picks = this.predicted.map((pick, index) => predictions[index].picks(clock.timing)[pick]);
-    const next = predictions[picks.length];
-    ask("", [], () => {});
-    if (time && !clock.isRunning && this.end(title, answer) <= clock.now) {
-      const isRight = predictions.map(({ result }, index) => result(time, view) === this.predicted[index]);
-      const marks = `Your prediction ${picks.map((pick, index) => `“${pick}” was ${isRight[index] ? "right" : "wrong"}`).join(", and ")}.`;
-      const [outcome, lacks] = [trial.outcome(time, view), trial.lacks(time)];
-      this.verdict = () => {
-        if (isRight.includes(false))
-          say([`✗ ${marks}`, outcome, lacks ?? trial.rule], [again("Predict again")], "wrong");
-        else if (lacks === null) this.showReached(trial, [outcome, trial.rule], [again("Try other settings")]);
-        else say([marks, outcome, lacks], [again("Try other settings")], "safe");
-      };
+  /** @param {Lesson | undefined} lesson */
+  updateControls(lesson) {
+    byId("lesson").hidden = !lesson;
+    byId("everything").hidden = !lesson;
+    byId("settings").toggleAttribute("disabled", this.predictedPicks.length > 0);
+
+    // The style sheet reads these attributes to decide what to hide.
+    const { dataset } = document.body;
+    delete dataset.unseen;
+    if (lesson && !inputById("all").checked) {
+      this.neededControls = lesson.needs.split(" ");
+      dataset.needs = lesson.needs;
+    } else {
+      this.neededControls = null;
+      delete dataset.needs;
     }
-    // Buttons that are drawn again while the clock runs would lose clicks.
-    if (this.verdict) return answer.isGlance ? undefined : this.verdict();
-    if (!next)
-      return say(`${numbered(trial)}: You predict “${picks.join("” and “")}”. Watch the timers around the nodes.`, []);
-    const isThere = isAtEnd(answer, script);
-    if (!answer.isGlance) say(`${numbered(trial)}: ${goal}`, isThere ? [] : [again("Back to the question")]);
-    if (!isThere) return;
-    document.body.dataset.unseen = "";
-    for (const id of ["next", "play", "finish", "run"]) get(id).setAttribute("aria-disabled", "true");
-    const labels = next.picks(clock.timing);
-    ask(`Question ${picks.length + 1} of ${predictions.length}: ${next.text}`, labels, (label) => {
-      this.predicted.push(labels.indexOf(label));
-      this.show(title, answer, null);
-      if (this.predicted.length < predictions.length) return focusQuestion();
-      get("run").setAttribute("aria-disabled", "false");
-      get("run").focus();
-      clock.start();
-    });
   }
 
-  /** @param {Quiz} quiz @param {Answer} answer */
-  showQuestion(quiz, answer) {
-    const { goal, questions } = quiz;
-    const title = numbered(quiz);
-    const isThere = isAtEnd(answer, this.sceneOf(quiz));
-    say(`${title}: ${goal}`, isThere ? [] : [button("Back to the question", () => this.begin(quiz))]);
-    if (!isThere) return;
-    // The style sheet hides these rows of the table, and all parts of the page that would give the answer away.
-    document.body.dataset.unseen = quiz.unseen?.join(" ") ?? "";
-    for (const id of ["next", "play", "finish", "run"]) get(id).setAttribute("aria-disabled", "true");
-    const index = (this.answered.get(quiz) ?? 0) % questions.length;
-    const picks = new Map(questions[index].picks);
-    const before = questions[index - 1]?.picks.find(([, way]) => way === null);
-    if (before)
-      say(`${title}: ${goal}`, [
-        el("small", { id: "progress" }, `✓ “${before[0]}” was right. Question ${index + 1} of ${questions.length}:`),
-      ]);
-    ask(questions[index].text, [...picks.keys()], (label) => {
-      const way = picks.get(label);
-      this.answered.set(quiz, way ? index : index + 1);
-      if (way || index + 1 === questions.length) return void this.follow(quiz, label, way ?? quiz.right, answer.at);
-      if (!isAtEnd(answer, this.sceneOf(quiz))) return void this.begin(quiz);
-      this.showQuestion(quiz, answer);
-      focusQuestion();
-    });
-  }
-
-  /** @param {Quiz} quiz @param {Answer} answer @param {Picked} picked */
-  showPick(quiz, answer, picked) {
-    const { label, way } = picked;
-    const after =
-      this.answered.get(quiz) === quiz.questions.length
-        ? this.onward(quiz)
-        : [button("Answer again", () => this.begin(quiz))];
-    if (answer.at < answer.commands.length)
-      return say(`${numbered(quiz)}: You picked “${label}”. Watch what happens.`, []);
-    // The outcome is read only once, because the student can take further steps.
-    const outcome = (picked.outcome ??= way.outcome?.(answer) ?? "");
-    if (way === quiz.right) this.showReached(quiz, [outcome, quiz.rule]);
-    else say([`${way.isSafe ? "This is safe." : "✗"} ${outcome}`, way.why ?? ""], after, way.isSafe ? "safe" : "wrong");
-  }
-
-  /** @param {Lesson} lesson @param {string[]} lines @param {Node[]} [more] */
-  showReached(lesson, lines, more = []) {
-    finish(lesson);
-    say(
-      [`✓ Goal reached: ${lesson.title}${lesson.title.endsWith("?") ? "" : "."}`, ...lines],
-      [...more, ...this.onward(lesson)],
-      "right",
+  /** @param {Lesson} lesson */
+  hintPanel(lesson) {
+    return collapsible(
+      `hint ${lesson.title}`,
+      "Hint for this lesson",
+      el("p", {}, lesson.hint),
+      el("p", {}, chapterLink(lesson)),
+      "solution" in lesson && button("Show a solution", () => this.openSolution(lesson)),
     );
   }
 
-  /** Where a student can go after a lesson. @param {Lesson} lesson */
-  onward(lesson) {
-    const { lab } = lesson;
+  /**
+   * @param {Lesson} lesson
+   * @param {string[]} explanation
+   * @param {Node[]} [extraButtons]
+   */
+  showSuccess(lesson, explanation, extraButtons = []) {
+    markFinished(lesson);
+
+    const title = lesson.title.endsWith("?") ? lesson.title : `${lesson.title}.`;
+    showBanner([`✓ Goal reached: ${title}`, ...explanation], [...extraButtons, ...this.followUps(lesson)], "right");
+  }
+
+  /**
+   * Returns the buttons and links that lead on from a finished lesson.
+   * @param {Lesson} lesson
+   */
+  followUps(lesson) {
+    const controls = [];
+    if ("questions" in lesson) {
+      for (const [label, branch] of lesson.extraBranches ?? []) {
+        if (branch === this.currentPick?.branch) continue;
+        controls.push(button(label, () => this.playPick(lesson, { label, branch })));
+      }
+    }
+
     const next = LESSONS[LESSONS.indexOf(lesson) + 1];
-    const others =
-      "questions" in lesson
-        ? (lesson.others ?? [])
-            .filter(([, way]) => way !== this.picked?.way)
-            .map(([label, way]) => button(label, () => void this.follow(lesson, label, way)))
-        : [];
-    return [
-      ...others,
-      ...(next ? [button(`Next lesson: ${next.title}`, () => this.learn(next), "primary")] : []),
-      chapter(lesson),
-      ...(lab
-        ? [
-            leads(
-              "labs",
-              `Implement it in the labs: “${lab}”`,
-              `To implement it in the labs, run \`cargo paxos lab next ${lab}\`.`,
-            ),
-          ]
-        : []),
-    ];
+    if (next) controls.push(button(`Next lesson: ${next.title}`, () => this.startLesson(next), "primary"));
+
+    controls.push(chapterLink(lesson));
+    if (lesson.lab) controls.push(labLink(lesson.lab));
+    return controls;
   }
 
-  /** Begins a lesson with its first question. @param {Lesson} lesson */
-  learn(lesson, isLink = false) {
-    this.answered.delete(lesson);
-    if ("questions" in lesson) /** @type {HTMLInputElement} */ (get("quiet")).checked = !lesson.isAboutHeartbeats;
-    if ("predictions" in lesson) /** @type {HTMLSelectElement} */ (get("speed")).value = lesson.speed;
-    return this.begin(lesson, isLink);
-  }
+  // ---- Tasks ----
 
-  /** The script up to the next question. @param {Lesson} lesson */
-  sceneOf(lesson) {
-    const scene =
-      "questions" in lesson && lesson.questions[(this.answered.get(lesson) ?? 0) % lesson.questions.length].scene;
-    return scene ? `${lesson.script}${scene}\n` : lesson.script;
-  }
+  /**
+   * @param {Task} task
+   * @param {Answer} answer
+   * @param {boolean | null} guessResult
+   * @returns {boolean} Whether the task hides the question "Is a value chosen now?".
+   */
+  showTask(task, answer, guessResult) {
+    const missing = checkTask(task, answer, guessResult);
+    if (missing === null) {
+      this.showSuccess(task, [task.rule]);
+    } else {
+      showBanner([`${task.title}: ${task.goal}`], [el("small", {}, missing)]);
+    }
 
-  /** @param {Lesson} lesson @param {Timing} [timing] */
-  async begin(lesson, isLink = false, timing = undefined) {
-    const [script, { title }] = [this.sceneOf(lesson), lesson];
-    await this.page.open(script, { at: commandsOf(script).length, lesson: title, isLink, timing });
-    if ("unseen" in document.body.dataset) focusQuestion();
+    const hidesQuestion = !task.requiresGuess && this.neededControls !== null;
+    if (hidesQuestion) clearQuestion();
+    return hidesQuestion;
   }
 
   /** @param {Task} task */
-  async solve({ script, solution, title }) {
-    await this.page.open(script + solution, { at: 0, lesson: title });
-    this.page.tell("One possible solution is loaded. Step through it, or press Play.");
+  async openSolution({ script, solution, title }) {
+    await this.page.openRun(script + solution, { at: 0, lesson: title });
+    this.page.showMessage("One possible solution is loaded. Step through it, or press Play.");
   }
 
-  /** Plays the run in which the nodes do what the student has picked, from the position `at`.
-   * @param {Quiz} quiz @param {string} label @param {Way} way */
-  async follow(quiz, label, way, at = commandsOf(quiz.script).length) {
-    const opened = this.page.open(scriptOf(quiz, way), {
-      at: way.script ? commandsOf(way.script).length : at,
-      lesson: quiz.title,
+  // ---- Quizzes ----
+
+  /** @param {Quiz} quiz */
+  questionIndex(quiz) {
+    return (this.correctCounts.get(quiz) ?? 0) % quiz.questions.length;
+  }
+
+  /** @param {Quiz} quiz */
+  sceneScript(quiz) {
+    const { scene } = quiz.questions[this.questionIndex(quiz)];
+    return scene ? `${quiz.script}${scene}\n` : quiz.script;
+  }
+
+  /**
+   * @param {Quiz} quiz
+   * @param {Answer} answer
+   */
+  showQuizQuestion(quiz, answer) {
+    if (!isAtEndOf(this.sceneScript(quiz), answer)) {
+      showPrompt(quiz, quiz.goal, [button("Back to the question", () => this.openScene(quiz))]);
+      return;
+    }
+
+    const index = this.questionIndex(quiz);
+    showPrompt(quiz, quiz.goal, index > 0 ? [progressNote(quiz, index)] : []);
+    hideSpoilers(quiz.hiddenNodes);
+
+    const question = quiz.questions[index];
+    const branches = new Map(question.picks);
+    askQuestion(question.text, [...branches.keys()], (label) => {
+      const wrongBranch = branches.get(label);
+      const isLastQuestion = index === quiz.questions.length - 1;
+      this.correctCounts.set(quiz, wrongBranch ? index : index + 1);
+
+      if (wrongBranch || isLastQuestion) {
+        void this.playPick(quiz, { label, branch: wrongBranch ?? quiz.correctBranch }, answer.at);
+      } else if (isAtEndOf(this.sceneScript(quiz), answer)) {
+        this.showQuizQuestion(quiz, answer);
+        focusQuestion();
+      } else {
+        void this.openScene(quiz);
+      }
     });
-    const picked = (this.picked = { label, way });
+  }
+
+  /**
+   * Plays the run in which the nodes do what the student has picked.
+   * @param {Quiz} quiz
+   * @param {QuizPick} pick
+   * @param {number} [position] Where to start, unless the branch has its own script.
+   */
+  async playPick(quiz, pick, position = commandsOf(quiz.script).length) {
+    const { branch } = pick;
+    const at = branch.script ? commandsOf(branch.script).length : position;
+
+    // Opening a run clears the current pick, so set it afterwards, but before the run is drawn.
+    const opened = this.page.openRun(scriptOf(quiz, branch), { at, lesson: quiz.title });
+    this.currentPick = pick;
     await opened;
-    if (this.picked === picked) this.page.play();
+
+    if (this.currentPick === pick) this.page.togglePlayback();
+  }
+
+  /**
+   * @param {Quiz} quiz
+   * @param {Answer} answer
+   * @param {QuizPick} pick
+   */
+  showPickResult(quiz, answer, pick) {
+    const { label, branch } = pick;
+    if (answer.at < answer.commands.length) {
+      showPrompt(quiz, `You picked “${label}”. Watch what happens.`);
+      return;
+    }
+
+    // Determine the outcome only once, because the student can take further steps.
+    pick.outcome ??= branch.outcome?.(answer) ?? "";
+    if (branch === quiz.correctBranch) {
+      this.showSuccess(quiz, [pick.outcome, quiz.rule]);
+      return;
+    }
+
+    const isFinished = this.correctCounts.get(quiz) === quiz.questions.length;
+    const controls = isFinished ? this.followUps(quiz) : [button("Answer again", () => this.openScene(quiz))];
+    const headline = `${branch.isSafe ? "This is safe." : "✗"} ${pick.outcome}`;
+    showBanner([headline, branch.why ?? ""], controls, branch.isSafe ? "safe" : "wrong");
+  }
+
+  // ---- Trials ----
+
+  /**
+   * Returns the simulated time at which the clock must stop, or `Infinity` unless a trial is being measured.
+   * @param {string | null} title
+   * @param {Answer | null} answer
+   */
+  endTime(title, answer) {
+    const lesson = findLesson(title);
+    const time = answer?.view.time;
+    if (!lesson || !("predictions" in lesson) || !time) return Infinity;
+
+    const isMeasuring = !this.verdict && this.predictedPicks.length === lesson.predictions.length;
+    return isMeasuring ? lesson.endTime(time) : Infinity;
+  }
+
+  /**
+   * @param {Trial} trial
+   * @param {Answer} answer
+   */
+  showTrial(trial, answer) {
+    const { clock } = this.page;
+    const { view } = answer;
+    if (view.time && !clock.isRunning && clock.now >= this.endTime(trial.title, answer)) {
+      this.verdict = this.gradeTrial(trial, view.time, view);
+    }
+
+    // Redrawing buttons while the clock runs would lose clicks.
+    const canRedraw = !answer.isPartial;
+    if (this.verdict) {
+      if (canRedraw) this.showVerdict(trial, this.verdict);
+      return;
+    }
+
+    if (this.predictedPicks.length === trial.predictions.length) {
+      const predictions = this.quotedPredictions(trial).join(" and ");
+      showPrompt(trial, `You predict ${predictions}. Watch the timers around the nodes.`);
+      return;
+    }
+
+    const isAtQuestion = isAtEndOf(trial.script, answer);
+    if (canRedraw) showPrompt(trial, trial.goal, isAtQuestion ? [] : [this.retryButton(trial, "Back to the question")]);
+    if (isAtQuestion) this.askPrediction(trial, answer);
+  }
+
+  /**
+   * Asks for the next prediction, and starts the clock after the last one.
+   * @param {Trial} trial
+   * @param {Answer} answer
+   */
+  askPrediction({ title, predictions }, answer) {
+    const { clock } = this.page;
+    const index = this.predictedPicks.length;
+    const prediction = predictions[index];
+    const labels = prediction.picks(clock.timing);
+
+    hideSpoilers();
+    askQuestion(`Question ${index + 1} of ${predictions.length}: ${prediction.text}`, labels, (label) => {
+      this.predictedPicks.push(labels.indexOf(label));
+      this.show(title, answer, null);
+
+      if (this.predictedPicks.length < predictions.length) {
+        focusQuestion();
+      } else {
+        setEnabled("run", true);
+        byId("run").focus();
+        clock.start();
+      }
+    });
+  }
+
+  /** @param {Trial} trial */
+  quotedPredictions(trial) {
+    const { timing } = this.page.clock;
+    return this.predictedPicks.map((pick, index) => `“${trial.predictions[index].picks(timing)[pick]}”`);
+  }
+
+  /**
+   * @param {Trial} trial
+   * @param {Time} time
+   * @param {View} view
+   * @returns {TrialVerdict}
+   */
+  gradeTrial(trial, time, view) {
+    const results = this.predictedPicks.map((pick, index) => pick === trial.predictions[index].correctPick(time, view));
+    const labels = this.quotedPredictions(trial);
+    const grades = results.map((isCorrect, index) => `${labels[index]} was ${isCorrect ? "right" : "wrong"}`);
+
+    return {
+      isCorrect: results.every(Boolean),
+      grading: `Your prediction ${grades.join(", and ")}.`,
+      outcome: trial.outcome(time, view),
+      advice: trial.checkSettings(time),
+    };
+  }
+
+  /**
+   * @param {Trial} trial
+   * @param {TrialVerdict} verdict
+   */
+  showVerdict(trial, { isCorrect, grading, outcome, advice }) {
+    const retry = this.retryButton(trial, isCorrect ? "Try other settings" : "Predict again");
+
+    if (!isCorrect) {
+      showBanner([`✗ ${grading}`, outcome, advice ?? trial.rule], [retry], "wrong");
+    } else if (advice !== null) {
+      showBanner([grading, outcome, advice], [retry], "safe");
+    } else {
+      this.showSuccess(trial, [outcome, trial.rule], [retry]);
+    }
+  }
+
+  /**
+   * Builds a button that restarts the trial with the current settings.
+   * @param {Trial} trial
+   * @param {string} text
+   */
+  retryButton(trial, text) {
+    return button(text, () => this.openScene(trial, { timing: this.page.clock.timing }));
   }
 }
 
-/** A screen reader then reads the question, and whether the last answer was right. The focus is on no answer, because its ring
- * would look like a hint. */
+/** @param {string | null} title */
+function findLesson(title) {
+  return LESSONS.find((lesson) => lesson.title === title);
+}
+
+/**
+ * Says what the student still has to do, or returns `null` if the task is complete.
+ * @param {Task} task
+ * @param {Answer} answer
+ * @param {boolean | null} guessResult
+ */
+function checkTask(task, answer, guessResult) {
+  if (answer.head !== task.script.trim()) {
+    return "This run doesn't start from the lesson's setup. Select the lesson again.";
+  }
+  if (task.requiresGuess) {
+    if (guessResult === null) return "Answer the question when you think that a value is chosen.";
+    if (!guessResult) return "Your answer was not right. Step forwards or back, then answer again.";
+  }
+  return task.checkGoal(answer);
+}
+
+/**
+ * Whether the commands applied so far are exactly those of `script`.
+ * @param {string} script
+ * @param {Answer} answer
+ */
+function isAtEndOf(script, { commands, at }) {
+  return commands.slice(0, at).join() === commandsOf(script).join();
+}
+
+/**
+ * Hides and disables everything that would give away the answer to a question.
+ * @param {string[]} [hiddenNodes] The nodes whose rows in the table are hidden too.
+ */
+function hideSpoilers(hiddenNodes = []) {
+  document.body.dataset.unseen = hiddenNodes.join(" ");
+  for (const id of ["next", "play", "finish", "run"]) {
+    setEnabled(id, false);
+  }
+}
+
+/**
+ * Makes a screen reader announce the question and the progress so far. The focus goes to the group of options, because
+ * a focus ring on one of them would look like a hint.
+ */
 function focusQuestion() {
-  const answers = /** @type {HTMLElement} */ (get("question").querySelector("[role=group]"));
-  if (document.getElementById("progress")) answers.setAttribute("aria-labelledby", "progress asked");
-  answers.focus();
+  const options = /** @type {HTMLElement} */ (byId("question").querySelector("[role=group]"));
+  if (document.getElementById("progress")) options.setAttribute("aria-labelledby", "progress asked");
+  options.focus();
 }
 
-/** Whether the page shows the end of this script. @param {Answer} answer @param {string} script */
-const isAtEnd = (answer, script) => answer.commands.slice(0, answer.at).join() === commandsOf(script).join();
-
-/** The title of a quiz often states its rule, so the page shows it only at the end. @param {Lesson} quiz */
-const numbered = (quiz) => `Lesson ${LESSONS.indexOf(quiz) + 1}`;
-
-/** What the student still has to do. `null` if the goal is reached. @param {Task} task @param {Answer} answer @param {boolean | null} isRight */
-function missing({ isAsked, missing, script }, answer, isRight) {
-  if (answer.head !== script.trim()) return "This run doesn't start from the lesson's setup. Select the lesson again.";
-  if (isAsked && isRight === null) return "Answer the question when you think that a value is chosen.";
-  if (isAsked && !isRight) return "Your answer was not right. Step forwards or back, then answer again.";
-  return missing(answer);
+/**
+ * Confirms the previous answer, and introduces the question at `index`.
+ * @param {Quiz} quiz
+ * @param {number} index
+ */
+function progressNote({ questions }, index) {
+  const [label] = questions[index - 1].picks.find(([, branch]) => branch === null) ?? [];
+  return el("small", { id: "progress" }, `✓ “${label}” was right. Question ${index + 1} of ${questions.length}:`);
 }
 
-/** A verdict has several lines: the result, what has happened, and why.
- * @param {string | string[]} text @param {Node[]} after @param {"right" | "wrong" | "safe" | ""} [result] */
-function say(text, after, result = "") {
-  const lines = [text].flat().filter((line) => line !== "");
-  get("lesson").dataset.result = result;
-  // A screen reader announces a change of this element, but not a new element.
-  label(
-    "goal",
-    lines.join(" "),
-    lines.flatMap((line, index) => [index > 0 && " ", el("span", {}, line)]),
-  );
-  fill(get("after"), after);
+/**
+ * Shows an instruction under the lesson's number. The title is withheld, because it often states the answer.
+ * @param {Lesson} lesson
+ * @param {string} text
+ * @param {Node[]} [footer]
+ */
+function showPrompt(lesson, text, footer = []) {
+  showBanner([`Lesson ${lessonNumber(lesson)}: ${text}`], footer);
 }
 
-/** @param {string} text @param {() => void} click */
-const button = (text, click, look = "") => el("button", { type: "button", class: look, click, "data-key": text }, text);
+/**
+ * @param {string[]} lines Empty lines are skipped.
+ * @param {Node[]} footer
+ * @param {"right" | "wrong" | "safe" | ""} [result] Determines the banner's colour.
+ */
+function showBanner(lines, footer, result = "") {
+  const shownLines = lines.filter((line) => line !== "");
+  const spans = shownLines.flatMap((line, index) => [index > 0 && " ", el("span", {}, line)]);
 
-/** @param {Lesson} lesson */
-const chapter = ({ page }) => leads(page, "Read the chapter", `The chapter is docs/src/${page}.md.`);
+  byId("lesson").dataset.result = result;
+  // Update the existing element, because a screen reader wouldn't announce a new one.
+  setText("goal", shownLines.join(" "), spans);
+  setChildren(byId("after"), footer);
+}
 
-/** A link to a page of the book. The server of `cargo paxos play` has no book, so there it is a text.
- * @param {string} page @param {string} link @param {string} text */
-const leads = (page, link, text) => (isInBook ? el("a", { href: `${page}.html` }, link) : el("small", {}, text));
+/**
+ * @param {string} text
+ * @param {() => void} click
+ */
+function button(text, click, className = "") {
+  return el("button", { type: "button", class: className, click, "data-key": text }, text);
+}
+
+/**
+ * Links to the lesson's chapter. `cargo paxos play` doesn't serve the book, so there it names the file instead.
+ * @param {Lesson} lesson
+ */
+function chapterLink({ page }) {
+  if (isInBook) return el("a", { href: `${page}.html` }, "Read the chapter");
+  return el("small", {}, `The chapter is docs/src/${page}.md.`);
+}
+
+/** @param {string} lab */
+function labLink(lab) {
+  if (isInBook) return el("a", { href: "labs.html" }, `Implement it in the labs: “${lab}”`);
+  return el("small", {}, `To implement it in the labs, run \`cargo paxos lab next ${lab}\`.`);
+}

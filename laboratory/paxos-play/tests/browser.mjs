@@ -1,4 +1,4 @@
-// Drives headless Chromium through a pipe, so the tests of the page need no package.
+// Drives headless Chromium through a pipe, using the DevTools protocol, so that the tests don't need any packages.
 
 import { spawn } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -8,7 +8,7 @@ import { setTimeout as delay } from "node:timers/promises";
 
 /** @typedef {(method: string, params: any) => void} Listener */
 
-/** Starts a browser. All pages of the tests share it. */
+/** Starts a browser, which all the tests in a file share. */
 export function start() {
   const profile = mkdtempSync(join(tmpdir(), "paxos-page-"));
   const flags = [
@@ -24,59 +24,83 @@ export function start() {
   const input = /** @type {import("node:stream").Writable} */ (browser.stdio[3]);
   const output = /** @type {import("node:stream").Readable} */ (browser.stdio[4]);
   /** @type {Map<number, { resolve: (result: any) => void, reject: (error: Error) => void }>} */
-  const waiting = new Map();
-  /** The listener of each page. @type {Map<string, Listener>} */
+  const pendingCalls = new Map();
+
+  /**
+   * The listener of each page.
+   * @type {Map<string, Listener>}
+   */
   const listeners = new Map();
-  let [last, unread] = [0, ""];
-  const fail = (/** @type {Error} */ error) => waiting.forEach(({ reject }) => reject(error));
+  let lastId = 0;
+  let unread = "";
+
+  const fail = (/** @type {Error} */ error) => pendingCalls.forEach(({ reject }) => reject(error));
   browser.on("error", fail);
   const ended = new Promise((resolve) => browser.on("exit", resolve)).then(() =>
     fail(new Error("the browser has ended")),
   );
+
   output.on("data", (data) => {
     const messages = (unread + data).split("\0");
     unread = messages.pop() ?? "";
     for (const { id, result, error, method, params, sessionId } of messages.map((message) => JSON.parse(message))) {
       if (method) listeners.get(sessionId)?.(method, params);
-      if (error) waiting.get(id)?.reject(new Error(error.message));
-      else waiting.get(id)?.resolve(result);
-      waiting.delete(id);
+      if (error) pendingCalls.get(id)?.reject(new Error(error.message));
+      else pendingCalls.get(id)?.resolve(result);
+      pendingCalls.delete(id);
     }
   });
-  /** @param {string} method @param {object} [params] @param {string} [sessionId] @returns {Promise<any>} */
+
+  /**
+   * @param {string} method
+   * @param {object} [params]
+   * @param {string} [sessionId]
+   * @returns {Promise<any>}
+   */
   const send = (method, params = {}, sessionId) =>
     new Promise((resolve, reject) => {
-      last += 1;
-      waiting.set(last, { resolve, reject });
-      input.write(JSON.stringify({ id: last, method, params, sessionId }) + "\0");
+      lastId += 1;
+      pendingCalls.set(lastId, { resolve, reject });
+      input.write(JSON.stringify({ id: lastId, method, params, sessionId }) + "\0");
     });
+
   const stop = async () => {
     await send("Browser.close").catch(() => browser.kill());
     await ended;
     rmSync(profile, { recursive: true, force: true, maxRetries: 5 });
   };
+
   return { send, listeners, stop };
 }
 
-/** Runs in the page. Its time then passes only with `pass(milliseconds)`, which ends when the server has answered all that is
- * due. So a test sees the same frames on a slow machine. */
+/**
+ * Runs in the page. Makes time advance only through `pass(milliseconds)`, which resolves once the server has responded
+ * to every request that became due. A test therefore sees the same frames on a slow machine.
+ */
 function controlFrames() {
-  const [ask, onFrame] = [fetch, requestAnimationFrame];
-  let [now, open, asked] = [0, 0, 0];
-  globalThis.requestAnimationFrame = (then) => onFrame(() => then(now));
-  globalThis.fetch = async (...question) => {
-    [open, asked] = [open + 1, asked + 1];
-    const answer = await ask(...question);
-    const text = await answer.text();
-    open -= 1;
-    return { ok: answer.ok, status: answer.status, text: () => text };
+  const realFetch = fetch;
+  const onFrame = requestAnimationFrame;
+  let now = 0;
+  let pendingRequests = 0;
+  let totalRequests = 0;
+
+  globalThis.requestAnimationFrame = (callback) => onFrame(() => callback(now));
+  globalThis.fetch = async (...request) => {
+    pendingRequests += 1;
+    totalRequests += 1;
+    const response = await realFetch(...request);
+    const text = await response.text();
+    pendingRequests -= 1;
+    return { ok: response.ok, status: response.status, text: () => text };
   };
+
   const settle = async () => {
-    for (let before = -1; open > 0 || before < asked; ) {
-      before = open > 0 ? -1 : asked;
+    for (let before = -1; pendingRequests > 0 || before < totalRequests; ) {
+      before = pendingRequests > 0 ? -1 : totalRequests;
       await new Promise((resolve) => onFrame(() => setTimeout(resolve)));
     }
   };
+
   globalThis.pass = async (time) => {
     await settle(); // a click reaches the program with the next frame
     now += time;
@@ -96,7 +120,10 @@ export function withoutFeatures() {
   delete Array.prototype.toSorted;
 }
 
-/** Runs in the page. Defines `translate()`, which replaces each new text with an element, as a browser's translation does. */
+/**
+ * Runs in the page. Defines `translate()`, which replaces each new text with an element, as a browser's translation
+ * does.
+ */
 export function translator() {
   globalThis.translate = () => {
     for (const parent of document.body.querySelectorAll(":not(font, script, style, svg *)")) {
@@ -107,14 +134,20 @@ export function translator() {
   };
 }
 
-/** A style sheet or page as a browser without recent CSS reads it. @param {string} source */
+/**
+ * A style sheet or page as a browser without recent CSS reads it.
+ * @param {string} source
+ */
 export const withoutRecentCss = (source) =>
   source.replace(/\b(light-dark|color-mix|oklch|has)\(/g, "unknown(").replace(/(\d)svh\b/g, "$1unknown");
 
-/** Opens `url` in a window of its own, which shares no storage with others. It has this width and height in pixels.
+/**
+ * Opens `url` in a new window with its own storage.
  * @param {ReturnType<typeof start>} browser
- * @param {string} url @param {{ width?: number, height?: number, dark?: boolean, still?: boolean, hasFrames?: boolean,
- *   first?: () => void, hasScripts?: boolean }} [screen]  `first` runs before the scripts of each page. */
+ * @param {string} url
+ * @param {{ width?: number, height?: number, dark?: boolean, still?: boolean, hasFrames?: boolean, first?: () => void,
+ *   hasScripts?: boolean }} [screen] `first` runs before the scripts of each page.
+ */
 export async function open({ send, listeners }, url, screen = {}) {
   const {
     width = 1280,
@@ -125,36 +158,45 @@ export async function open({ send, listeners }, url, screen = {}) {
     first,
     hasScripts = true,
   } = screen;
-  /** Errors in the page. @type {string[]} */
+
+  /**
+   * Errors in the page.
+   * @type {string[]}
+   */
   const errors = [];
   const { browserContextId } = await send("Target.createBrowserContext");
   const { targetId } = await send("Target.createTarget", { url: "about:blank", browserContextId });
   const { sessionId } = await send("Target.attachToTarget", { targetId, flatten: true });
-  const page = (/** @type {string} */ method, /** @type {object} */ params = {}) => send(method, params, sessionId);
+  const sendToPage = (/** @type {string} */ method, /** @type {object} */ params = {}) =>
+    send(method, params, sessionId);
   listeners.set(sessionId, (method, params) => {
     if (method === "Runtime.exceptionThrown")
       errors.push(params.exceptionDetails.exception?.description ?? "an exception");
     if (method === "Log.entryAdded") errors.push(params.entry.text);
   });
-  await page("Runtime.enable");
-  await page("Log.enable");
-  await page("Emulation.setDeviceMetricsOverride", { width, height, deviceScaleFactor: 1, mobile: width < 500 });
-  await page("Emulation.setEmulatedMedia", {
+
+  await sendToPage("Runtime.enable");
+  await sendToPage("Log.enable");
+  await sendToPage("Emulation.setDeviceMetricsOverride", { width, height, deviceScaleFactor: 1, mobile: width < 500 });
+  await sendToPage("Emulation.setEmulatedMedia", {
     features: [
       { name: "prefers-color-scheme", value: dark ? "dark" : "light" },
       { name: "prefers-reduced-motion", value: still ? "reduce" : "no-preference" },
     ],
   });
-  await page("Page.enable");
+  await sendToPage("Page.enable");
   for (const script of [hasFrames && controlFrames, first].filter(Boolean)) {
-    await page("Page.addScriptToEvaluateOnNewDocument", { source: `(${script})()` });
+    await sendToPage("Page.addScriptToEvaluateOnNewDocument", { source: `(${script})()` });
   }
-  if (!hasScripts) await page("Emulation.setScriptExecutionDisabled", { value: true });
-  await page("Page.navigate", { url });
+  if (!hasScripts) await sendToPage("Emulation.setScriptExecutionDisabled", { value: true });
+  await sendToPage("Page.navigate", { url });
 
-  /** The value of an expression in the page. @param {string} expression */
+  /**
+   * Evaluates an expression in the page.
+   * @param {string} expression
+   */
   const value = async (expression) => {
-    const { result, exceptionDetails } = await page("Runtime.evaluate", {
+    const { result, exceptionDetails } = await sendToPage("Runtime.evaluate", {
       expression,
       awaitPromise: true,
       returnByValue: true,
@@ -162,9 +204,13 @@ export async function open({ send, listeners }, url, screen = {}) {
     if (exceptionDetails) throw new Error(exceptionDetails.exception?.description ?? exceptionDetails.text);
     return result.value;
   };
-  /** The `{ answer }` to an expression, or an `{ error }`. While the browser changes to another page, it can refuse to
-   * answer, or never answer. @param {string} expression */
-  const ask = (expression) =>
+
+  /**
+   * Evaluates an expression to `{ answer }` or `{ error }`. During a navigation, the browser may reject the call or
+   * never reply.
+   * @param {string} expression
+   */
+  const tryEvaluate = (expression) =>
     Promise.race([
       value(expression).then(
         (answer) => ({ answer }),
@@ -172,30 +218,43 @@ export async function open({ send, listeners }, url, screen = {}) {
       ),
       delay(3_000, { error: "the page gives no answer" }, { ref: false }),
     ]);
-  /** Waits until an expression is true, also across a change of the page. @param {string} expression */
+
+  /**
+   * Waits until an expression is true, even across a navigation.
+   * @param {string} expression
+   */
   const until = async (expression) => {
     let last = {};
     for (const end = Date.now() + 60_000; Date.now() < end; await delay(10)) {
-      last = await ask(expression);
+      last = await tryEvaluate(expression);
       if (last.answer) return;
     }
     throw new Error(
-      `this never became true: ${expression}\n${last.error ?? (await ask("document.body.innerText")).answer}`,
+      `this never became true: ${expression}\n${last.error ?? (await tryEvaluate("document.body.innerText")).answer}`,
     );
   };
-  /** Runs a statement that leaves the page, and waits until the next one is loaded. @param {string} statement */
+
+  /**
+   * Runs a statement that leaves the page, and waits until the next one is loaded.
+   * @param {string} statement
+   */
   const leave = async (statement) => {
     await value("globalThis.isOld = true");
-    await ask(`setTimeout(() => { ${statement} })`);
+    await tryEvaluate(`setTimeout(() => { ${statement} })`);
     await until(`!globalThis.isOld && document.readyState === "complete"`);
   };
+
   return {
     errors,
     value,
     until,
     leave,
-    send: page,
-    /** Clicks the control with this accessible name. @param {string} name */
+    send: sendToPage,
+
+    /**
+     * Clicks the control with this accessible name.
+     * @param {string} name
+     */
     click: (name) =>
       value(`(() => {
       const controls = [...document.querySelectorAll("button")];
@@ -203,14 +262,24 @@ export async function open({ send, listeners }, url, screen = {}) {
       if (!found) throw new Error("there is no button " + ${JSON.stringify(name)});
       found.click();
     })()`),
-    /** Presses a key, such as `Enter` or `Shift+ArrowDown`. @param {string} keys */
+
+    /**
+     * Presses a key, such as `Enter` or `Shift+ArrowDown`.
+     * @param {string} keys
+     */
     press: async (keys) => {
       const key = keys.replace("Shift+", "");
       const modifiers = key === keys ? 0 : 8;
       const code = { ArrowLeft: 37, ArrowRight: 39, ArrowDown: 40, Enter: 13, Tab: 9 }[key];
       const text = key === "Enter" ? "\r" : undefined;
-      await page("Input.dispatchKeyEvent", { type: "keyDown", key, text, modifiers, windowsVirtualKeyCode: code });
-      await page("Input.dispatchKeyEvent", { type: "keyUp", key, modifiers, windowsVirtualKeyCode: code });
+      await sendToPage("Input.dispatchKeyEvent", {
+        type: "keyDown",
+        key,
+        text,
+        modifiers,
+        windowsVirtualKeyCode: code,
+      });
+      await sendToPage("Input.dispatchKeyEvent", { type: "keyUp", key, modifiers, windowsVirtualKeyCode: code });
     },
     close: async () => {
       listeners.delete(sessionId);

@@ -1,18 +1,18 @@
-// Tests of the page in a browser: `cargo xtask page` runs them. Controls are found by their accessible names.
+// Browser tests for the page, run by `cargo xtask page`. Controls are found by their accessible names.
 
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { createHash } from "node:crypto";
-import { readFileSync, statSync, writeFileSync } from "node:fs";
+import { readFileSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { request } from "node:http";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { after, before, test } from "node:test";
 import { pathToFileURL } from "node:url";
 
-import { address, inAddress } from "../page/address.js";
+import { formatHash, parseHash } from "../page/address.js";
 import { LESSONS, commandsOf, scriptOf } from "../page/lessons.js";
-import { CLUSTERS } from "../page/living.js";
+import { PRESETS } from "../page/presets.js";
 import { open, start, translator, withoutFeatures, withoutRecentCss } from "./browser.mjs";
 
 const browser = start();
@@ -38,22 +38,31 @@ after(async () => {
 
 /** @typedef {Awaited<ReturnType<typeof open>>} Page */
 
-let declared = 0;
+let testCount = 0;
 
-/** Runs a test in the served page and in the file. The page must have no error at the end. Both have the same script, so
- * the file gets only every third test, unless `PAXOS_FULL` is set.
- * @param {string} name @param {string} hash @param {(page: Page) => Promise<void>} steps @param {Parameters<typeof open>[2]} [screen] */
+/**
+ * Runs a test against both the served page and the bundled file, and fails if the page logs an error. Both have the
+ * same scripts, so the file gets only every third test, unless `PAXOS_FULL` is set.
+ * @param {string} name
+ * @param {string} hash
+ * @param {(page: Page) => Promise<void>} steps
+ * @param {Parameters<typeof open>[2]} [screen]
+ */
 function testPage(name, hash, steps, screen) {
   test(name, () => inPage(url + hash, steps, screen));
-  const skip = declared % 3 !== 0 && !process.env.PAXOS_FULL;
-  declared += 1;
+  const skip = testCount % 3 !== 0 && !process.env.PAXOS_FULL;
+  testCount += 1;
   if (file) test(`${name}, in one file`, { skip }, () => inPage(file + hash, steps, screen));
 }
 
-/** Ends when the drawing of the last step is there, because the page draws it after everything else. */
+/** Resolves once the diagram is up to date. The page draws it after everything else. */
 const DRAWN = "new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)))";
 
-/** @param {string} address @param {(page: Page) => Promise<void>} steps @param {Parameters<typeof open>[2]} [screen] */
+/**
+ * @param {string} address
+ * @param {(page: Page) => Promise<void>} steps
+ * @param {Parameters<typeof open>[2]} [screen]
+ */
 async function inPage(address, steps, screen) {
   const page = await open(browser, address, screen);
   try {
@@ -67,33 +76,42 @@ async function inPage(address, steps, screen) {
 }
 
 const isAt = (/** @type {number} */ step) => `document.getElementById("where").textContent.startsWith("${step} of ")`;
-const learned = (/** @type {string} */ value) =>
+const hasLearned = (/** @type {string} */ value) =>
   `[...document.querySelectorAll("#slots .learned b")].some((it) => it.textContent === "${value}")`;
 const hint = `document.getElementById("hint").textContent`;
 const goal = `document.getElementById("goal").textContent`;
-const isIn = (/** @type {string} */ title) =>
+const isInLesson = (/** @type {string} */ title) =>
   `${goal}.endsWith(${JSON.stringify(`: ${LESSONS.find((it) => it.title === title).goal}`)})`;
 const verdict = `document.getElementById("verdict").textContent`;
 const hash = (/** @type {string} */ script, at = 0) => `#${at}:${encodeURIComponent(script)}`;
 const ANIMATION = "../../docs/fail-over.gif";
-const FIRST = "#lesson-1";
-const HEAD = "protocol basic\nnodes 3\nloopback at-once\n";
+const FIRST_LESSON = "#lesson-1";
+const BASIC_HEADER = "protocol basic\nnodes 3\nloopback at-once\n";
 
-/** Shows the buttons of a node. @param {Page} page @param {string | undefined} node */
+/**
+ * Shows the buttons of a node.
+ * @param {Page} page
+ * @param {string | undefined} node
+ */
 const selectNode = (page, node) =>
   page.value(`document.querySelector('[aria-label^="Node ${node},"][aria-expanded="false"]')?.click()`);
 
-/** Selects the node in the name of a button, and clicks the button. @param {Page} page @param {string} name */
+/**
+ * Selects the node in the name of a button, and clicks the button.
+ * @param {Page} page
+ * @param {string} name
+ */
 async function clickAtNode(page, name) {
   await selectNode(page, /n\d/.exec(name)?.[0]);
   await page.click(name);
 }
 
-testPage("a value is chosen with the mouse", FIRST, async (page) => {
+testPage("a value is chosen with the mouse", FIRST_LESSON, async (page) => {
   await page.click("Ask n1 to propose blue");
   await page.until(isAt(1));
-  for (let step = 2; !(await page.value(learned("blue"))); step += 1) {
+  for (let step = 2; !(await page.value(hasLearned("blue"))); step += 1) {
     assert.ok(step < 40, "the suggested steps lead to a decision");
+
     await page.click("Next step");
     await page.until(isAt(step));
   }
@@ -101,7 +119,7 @@ testPage("a value is chosen with the mouse", FIRST, async (page) => {
   assert.match(await page.value(verdict), /^Right: yes. n1(,| and) n2.* voted for blue in b1.1. That is a quorum/);
 });
 
-testPage("a value is chosen with the keyboard, also after a step back", FIRST, async (page) => {
+testPage("a value is chosen with the keyboard, also after a step back", FIRST_LESSON, async (page) => {
   for (const [key, step] of /** @type {[string, number][]} */ ([
     ["ArrowRight", 1],
     ["ArrowRight", 2],
@@ -112,12 +130,12 @@ testPage("a value is chosen with the keyboard, also after a step back", FIRST, a
     await page.press(key);
     await page.until(isAt(step));
   }
-  assert.ok(await page.value(learned("blue")));
+  assert.ok(await page.value(hasLearned("blue")));
 });
 
 testPage(
   "a link opens the same run, and another step begins a branch",
-  hash(`${HEAD}request n1 propose blue\nsync n1\nstabilize\n`, 1),
+  hash(`${BASIC_HEADER}request n1 propose blue\nsync n1\nstabilize\n`, 1),
   async (page) => {
     await page.until(isAt(1));
     await clickAtNode(page, "Crash: n1");
@@ -128,12 +146,13 @@ testPage(
 
 testPage(
   "the next step of a run is its own, the browser returns to a replaced run, and the focus stays near",
-  hash(`${HEAD}request n1 propose blue\nsync n1\ncrash n3\n`, 2),
+  hash(`${BASIC_HEADER}request n1 propose blue\nsync n1\ncrash n3\n`, 2),
   async (page) => {
     await page.value(`document.querySelector('[aria-label="Envelope from n1 to n2: Prepare b1.1"]').focus()`);
     for (const key of ["Enter", "Tab", "Enter"]) await page.press(key);
     await page.until(isAt(3));
     assert.equal(await page.value("document.activeElement.getAttribute('aria-label')"), "Node n2, running");
+
     await page.value("history.back()");
     await page.until(isAt(2));
     await page.click("Next step");
@@ -144,7 +163,10 @@ testPage(
 
 testPage(
   "a broken rule names two facts",
-  hash(`${HEAD}disk at-once\nmutant M7\nrequest n1 propose blue\ndeliver n1 n2 Prepare\ndeliver n2 n1 Promise\n`, 3),
+  hash(
+    `${BASIC_HEADER}disk at-once\nmutant M7\nrequest n1 propose blue\ndeliver n1 n2 Prepare\ndeliver n2 n1 Promise\n`,
+    3,
+  ),
   async (page) => {
     await page.until(`document.querySelector(".broken") !== null`);
     assert.match(
@@ -154,13 +176,14 @@ testPage(
   },
 );
 
-testPage("a rule can be broken by hand", hash(`${HEAD}disk at-once\nmutant M7\n`), async (page) => {
+testPage("a rule can be broken by hand", hash(`${BASIC_HEADER}disk at-once\nmutant M7\n`), async (page) => {
   for (const [index, name] of [
     "Ask n1 to propose blue",
     "Deliver Prepare b1.1 from n1 to n2: n1 asks for a promise to refuse lower ballots",
     "Deliver Promise b1.1 from n2 to n1: n2 promises to refuse lower ballots",
   ].entries()) {
     assert.equal(await page.value(`document.querySelector(".broken")`), null);
+
     await page.click(name);
     await page.until(isAt(index + 1));
   }
@@ -170,41 +193,51 @@ testPage("a rule can be broken by hand", hash(`${HEAD}disk at-once\nmutant M7\n`
   );
 });
 
-const mutant = (/** @type {string} */ name) =>
+const mutantScript = (/** @type {string} */ name) =>
   readFileSync(new URL(`../../paxos-mutants/scripts/${name}.script`, import.meta.url), "utf8");
-testPage("the drawing marks the two facts, and a click on it goes back", hash(mutant("M6"), 1000), async (page) => {
-  await page.until(`document.querySelectorAll("#paper .moment").length === 2`);
-  assert.deepEqual(
-    await page.value(`[...document.querySelectorAll(".accused")].map((it) => it.firstChild.textContent)`),
-    ["n1", "n2"],
-  );
-  await page.value(`(() => {
+testPage(
+  "the drawing marks the two facts, and a click on it goes back",
+  hash(mutantScript("M6"), 1000),
+  async (page) => {
+    await page.until(`document.querySelectorAll("#paper .moment").length === 2`);
+    assert.deepEqual(
+      await page.value(`[...document.querySelectorAll(".accused")].map((it) => it.firstChild.textContent)`),
+      ["n1", "n2"],
+    );
+
+    await page.value(`(() => {
     const request = [...document.querySelectorAll("#paper text")].findLast((it) => it.textContent.startsWith("client: propose"));
     request.dispatchEvent(new MouseEvent("click", { bubbles: true, clientY: request.getBoundingClientRect().bottom }));
   })()`);
-  await page.until(`document.querySelector("#effects code").textContent.startsWith("request ")`);
-});
+    await page.until(`document.querySelector("#effects code").textContent.startsWith("request ")`);
+  },
+);
 
-testPage("the drawing stays whole after a step back from a broken rule", hash(mutant("M6"), 1000), async (page) => {
-  await page.until(`document.querySelector(".broken") !== null`);
-  await page.click("Back");
-  await page.until(`document.querySelector(".broken") === null`);
-  await page.value(DRAWN);
-  assert.deepEqual(
-    await page.value(
-      `[...document.querySelectorAll("#paper svg text :not(title, tspan), #paper svg > g")].map((it) => it.tagName)`,
-    ),
-    ["g", "g"],
-  );
-});
+testPage(
+  "the drawing stays whole after a step back from a broken rule",
+  hash(mutantScript("M6"), 1000),
+  async (page) => {
+    await page.until(`document.querySelector(".broken") !== null`);
+    await page.click("Back");
+    await page.until(`document.querySelector(".broken") === null`);
+    await page.value(DRAWN);
+    assert.deepEqual(
+      await page.value(
+        `[...document.querySelectorAll("#paper svg text :not(title, tspan), #paper svg > g")].map((it) => it.tagName)`,
+      ),
+      ["g", "g"],
+    );
+  },
+);
 
 for (const [name, rule] of [
   ["D1", "DurableBeforeVote"],
   ["S1", "Linearizable"],
 ]) {
-  testPage(`the counterexample of ${name} opens`, hash(mutant(name), 1000), async (page) => {
+  testPage(`the counterexample of ${name} opens`, hash(mutantScript(name), 1000), async (page) => {
     await page.until(`document.querySelector(".broken") !== null`);
     assert.match(await page.value(`document.querySelector(".broken").innerText`), new RegExp(`${rule} is violated`));
+
     await page.click("Back");
     await page.click("Back");
     await page.until(
@@ -213,7 +246,7 @@ for (const [name, rule] of [
   });
 }
 
-testPage("what a student types stays text", FIRST, async (page) => {
+testPage("what a student types stays text", FIRST_LESSON, async (page) => {
   const value = "<img src=x onerror=document.title=1>";
   await selectNode(page, "n1");
   await page.value(`document.querySelector('[aria-label="Value for n1"]').value = ${JSON.stringify(value)}`);
@@ -227,13 +260,15 @@ testPage("what a student types stays text", FIRST, async (page) => {
 
 testPage(
   "the student answers whether a value is chosen before the page does",
-  hash(`${HEAD}request n1 propose blue\nstabilize\n`, 2),
+  hash(`${BASIC_HEADER}request n1 propose blue\nstabilize\n`, 2),
   async (page) => {
     await page.until(isAt(2));
     const shown = () => page.value(`${hint} + document.querySelector("#truth table").textContent`);
     assert.match(await shown(), /^n1 has learned blue.*Crash n2.*a value is chosen\?/);
+
     await page.click("Yes");
     assert.match(await shown(), /a value is chosen\d/);
+
     await page.click("Back");
     await page.until(isAt(1));
     assert.match(await shown(), /a value is chosen\?/);
@@ -242,10 +277,11 @@ testPage(
 
 testPage(
   "the suggested experiment shows why a chosen value stays",
-  hash(`${HEAD}request n1 propose blue\nstabilize\nrequest n2 propose red\n`, 3),
+  hash(`${BASIC_HEADER}request n1 propose blue\nstabilize\nrequest n2 propose red\n`, 3),
   async (page) => {
     await page.until(isAt(3));
     assert.match(await page.value(hint), /^n2 has already learned blue, so it doesn't propose anything. Crash n2/);
+
     for (const [button, next] of [
       ["Crash: n2", "Restart n2"],
       ["Restart: n2", "n2 doesn't know the result"],
@@ -261,36 +297,37 @@ testPage(
   },
 );
 
-const FAST =
+const FAST_PAXOS_RUN =
   "protocol fast\nnodes 4\nquorums fast\ndisk at-once\nloopback at-once\nrequest n1 propose blue\nstabilize\ncrash n2\nrestart n2\nrequest n2 propose red\nstabilize\n";
-testPage("a proposer without answers needs its timer", hash(FAST, 6), async (page) => {
+testPage("a proposer without answers needs its timer", hash(FAST_PAXOS_RUN, 6), async (page) => {
   await page.until(isAt(6));
   assert.match(await page.value(hint), /^n2 won't get any more replies. Fire its Retry timer/);
 });
 
-const book = (/** @type {string} */ name) =>
+const bookScript = (/** @type {string} */ name) =>
   readFileSync(new URL(`../../../docs/scripts/${name}.script`, import.meta.url), "utf8");
 testPage(
   "a script with the beginning of a message highlights and explains it",
-  hash(book("keep-the-value"), 6),
+  hash(bookScript("keep-the-value"), 6),
   async (page) => {
     await page.until(isAt(6));
     assert.match(
       await page.value(`document.querySelector("#ring .next").ariaLabel`),
       /Promise b1.3 voted blue in b1.1/,
     );
+
     await page.click("Next step");
     await page.until(isAt(7));
     assert.match(await page.value(hint), /^n2 has already voted for blue in b1.1, so n3 must propose blue/);
   },
 );
 
-testPage("a command for all disks is explained", hash(book("promise-after-sync"), 3), async (page) => {
+testPage("a command for all disks is explained", hash(bookScript("promise-after-sync"), 3), async (page) => {
   await page.until(isAt(3));
   assert.equal(await page.value(hint), "Next, all disks sync.");
 });
 
-testPage("a student adds a node and removes the leader", FIRST, async (page) => {
+testPage("a student adds a node and removes the leader", FIRST_LESSON, async (page) => {
   const select = (/** @type {string} */ name, /** @type {string} */ choice) =>
     page.value(`(() => {
     const list = document.querySelector("[name=${name}]");
@@ -318,7 +355,7 @@ testPage("a student adds a node and removes the leader", FIRST, async (page) => 
   }
 });
 
-testPage("a stored run can be chosen as a broken rule, and a rule brings its cluster", FIRST, async (page) => {
+testPage("a stored run can be chosen as a broken rule, and a rule brings its cluster", FIRST_LESSON, async (page) => {
   const choose = (/** @type {string} */ rule) =>
     page.value(`(() => {
     const rules = document.querySelector("[name=mutant]");
@@ -332,18 +369,23 @@ testPage("a stored run can be chosen as a broken rule, and a rule brings its clu
   await page.until(`document.querySelectorAll(".node").length === 4`);
   await page.until(`location.hash.includes("M10b")`);
   assert.ok(await page.value(`!location.hash.includes("flexible")`), "with flexible quorums, this rule is not wrong");
+
   await page.click("New run…");
   await choose("D1");
   await page.click("Start");
   await page.until(`document.getElementById("where").textContent === "0 of 4"`);
 });
 
-testPage("a damaged link in an open page keeps the run and its address", hash(`${HEAD}crash n1\n`, 1), async (page) => {
-  await page.until(isAt(1));
-  await page.value(`location.hash = "#1:protocol%20paxos"`);
-  await page.until(`document.getElementById("problem").textContent !== "" && location.hash.includes("crash")`);
-  page.errors.length = 0; // the browser reports the refused request
-});
+testPage(
+  "a damaged link in an open page keeps the run and its address",
+  hash(`${BASIC_HEADER}crash n1\n`, 1),
+  async (page) => {
+    await page.until(isAt(1));
+    await page.value(`location.hash = "#1:protocol%20paxos"`);
+    await page.until(`document.getElementById("problem").textContent !== "" && location.hash.includes("crash")`);
+    page.errors.length = 0; // the browser reports the refused request
+  },
+);
 
 testPage("a damaged link shows its problem and an empty board", hash("protocol paxos\nnodes 3\n"), async (page) => {
   await page.until(`document.getElementById("problem").textContent.includes("paxos")`);
@@ -353,20 +395,22 @@ testPage("a damaged link shows its problem and an empty board", hash("protocol p
 
 testPage(
   "a link that was cut short says so, wherever it was cut",
-  hash(`${HEAD}request n1 propose “a”\ncut n1 n2\nsync\n`, 1),
+  hash(`${BASIC_HEADER}request n1 propose “a”\ncut n1 n2\nsync\n`, 1),
   async (page) => {
     await page.until(isAt(1));
-    const [whole, problem] = [await page.value("location.hash"), `document.getElementById("problem").textContent`];
+    const whole = await page.value("location.hash");
+    const problem = `document.getElementById("problem").textContent`;
     assert.equal(await page.value(problem), "", "a link without the count of its lines still opens");
-    const script = inAddress(whole).script;
+
+    const script = parseHash(whole).script;
     for (let end = 1; end < whole.length; end += 1) {
-      const { script: rest, damage } = inAddress(whole.slice(0, end));
+      const { script: rest, damage } = parseHash(whole.slice(0, end));
       assert.ok(damage !== null && (script.startsWith(rest) || !rest.includes("\n")), whole.slice(0, end));
     }
     // An older link names a position that its script lacks.
     for (const [link, says, where] of [
       [whole.slice(0, whole.indexOf("%20n2")), "was cut short", "1 of 1"],
-      [hash(HEAD, 2), "seems to be cut short", "0 of 0"],
+      [hash(BASIC_HEADER, 2), "seems to be cut short", "0 of 0"],
     ]) {
       await page.value(`location.hash = ${JSON.stringify(link)}`);
       await page.until(`${problem}.includes("${says}") && ${problem}.includes("mail program")`);
@@ -387,13 +431,14 @@ testPage(
   },
 );
 
-const LONG = `protocol basic\nnodes 5\nloopback at-once\n${"request n1 propose a\nrequest n2 propose b\nsync\ndeliver\n".repeat(50)}`;
+const LONG_RUN = `protocol basic\nnodes 5\nloopback at-once\n${"request n1 propose a\nrequest n2 propose b\nsync\ndeliver\n".repeat(50)}`;
 testPage(
   "the page fits on a phone, and no control is behind the bar",
-  hash(LONG, 200),
+  hash(LONG_RUN, 200),
   async (page) => {
     await page.until(`document.querySelectorAll("#paper > svg *").length > 100`);
     assert.ok(await page.value("document.documentElement.scrollWidth <= 360"), "nothing is wider than the screen");
+
     await selectNode(page, "n1");
     await page.value(
       `document.querySelector('[data-key="links"]').open = true; document.getElementById("position").focus()`,
@@ -404,6 +449,7 @@ testPage(
         `[document.activeElement.getBoundingClientRect().top, document.getElementById("now").getBoundingClientRect().bottom]`,
       );
       assert.ok(bar <= top, await page.value("document.activeElement.outerHTML"));
+
       await page.press("Shift+Tab");
     }
     assert.ok(20 < count, `${count} controls were tested`);
@@ -411,7 +457,7 @@ testPage(
   { width: 360, height: 740, dark: true },
 );
 
-testPage("a step in a long run changes only a part of the drawing", hash(LONG, 196), async (page) => {
+testPage("a step in a long run changes only a part of the drawing", hash(LONG_RUN, 196), async (page) => {
   await page.until(`document.querySelectorAll("#paper > svg *").length > 100`);
   await page.value(`globalThis.added = 0;
     new MutationObserver((changes) => changes.forEach(({ addedNodes }) => added += addedNodes.length)).observe(document.getElementById("paper"), { childList: true, subtree: true })`);
@@ -422,7 +468,7 @@ testPage("a step in a long run changes only a part of the drawing", hash(LONG, 1
   assert.ok(0 < added && 5 * added < all, `${added} of ${all} elements are new`);
 });
 
-testPage("a message that is held back does not arrive", hash(HEAD), async (page) => {
+testPage("a message that is held back does not arrive", hash(BASIC_HEADER), async (page) => {
   await page.click("Ask n1 to propose blue");
   await page.until(isAt(1));
   await clickAtNode(page, "Sync the disk: n1");
@@ -432,12 +478,12 @@ testPage("a message that is held back does not arrive", hash(HEAD), async (page)
   await page.click("Finish");
   await page.until(`document.getElementById("finish").getAttribute("aria-disabled") === "true"`);
   assert.equal(await page.value(`document.querySelectorAll("#ring .held").length`), 2);
-  assert.equal(await page.value(learned("blue")), false);
+  assert.equal(await page.value(hasLearned("blue")), false);
 });
 
 testPage(
   "Play stops at a command that is not possible",
-  hash(`${HEAD}request n1 propose a\ndeliver n2 n3 Foo\nsync\n`),
+  hash(`${BASIC_HEADER}request n1 propose a\ndeliver n2 n3 Foo\nsync\n`),
   async (page) => {
     await page.value(`document.getElementById("speed").value = "300"`);
     await page.click("Play");
@@ -447,18 +493,19 @@ testPage(
   },
 );
 
-testPage("the page works while the browser refuses a new address", FIRST, async (page) => {
+testPage("the page works while the browser refuses a new address", FIRST_LESSON, async (page) => {
   await page.value(`history.replaceState = history.pushState = () => { throw new Error("too often"); }`);
   for (const step of [1, 2]) {
     await page.press("ArrowRight");
     await page.until(isAt(step));
   }
   assert.equal(await page.value(`document.getElementById("problem").textContent`), "");
+
   await page.value("delete history.replaceState");
   await page.until(`location.hash.startsWith("#2:")`);
 });
 
-testPage("keys do nothing behind an open dialog", FIRST, async (page) => {
+testPage("keys do nothing behind an open dialog", FIRST_LESSON, async (page) => {
   await page.value(
     `globalThis.clicks = 0; document.getElementById("next").addEventListener("click", () => clicks += 1)`,
   );
@@ -466,12 +513,13 @@ testPage("keys do nothing behind an open dialog", FIRST, async (page) => {
   await page.value("document.activeElement.blur()");
   await page.press("ArrowRight");
   assert.equal(await page.value("clicks"), 0);
+
   await page.click("Cancel");
   await page.press("ArrowRight");
   assert.equal(await page.value("clicks"), 1);
 });
 
-testPage("the checker finds a run that breaks a wrong rule", hash(`${HEAD}mutant M7\n`), async (page) => {
+testPage("the checker finds a run that breaks a wrong rule", hash(`${BASIC_HEADER}mutant M7\n`), async (page) => {
   await page.click("Find a run that violates one…");
   await page.until(`[...document.querySelectorAll("dialog button")].some((it) => it.textContent === "Play this run")`);
   await page.value(`document.getElementById("speed").value = "300"`);
@@ -488,21 +536,29 @@ test("each pick of each lesson is played to its outcome", async () => {
     assert.equal(answer.problem, null, script);
     return answer;
   };
-  const isWhole = ({ view }) => view.invariants.every((light) => light.broken_by === null);
+  const invariantsHold = ({ view }) => view.invariants.every((light) => light.broken_by === null);
   for (const quiz of LESSONS.filter((lesson) => "questions" in lesson)) {
-    const [start, right] = [await show(quiz.script), await show(scriptOf(quiz, quiz.right))];
+    const start = await show(quiz.script);
+    const right = await show(scriptOf(quiz, quiz.correctBranch));
     assert.deepEqual(start.commands, commandsOf(quiz.script));
-    assert.ok(isWhole(right) && quiz.right.outcome?.(right) !== null, quiz.title);
-    for (const { text, picks } of quiz.questions) assert.equal(picks.filter(([, way]) => way === null).length, 1, text);
-    for (const [label, way] of [...quiz.questions.flatMap(({ picks }) => picks), ...(quiz.others ?? [])].filter(
-      ([, way]) => way,
-    )) {
-      const [name, end] = [`${quiz.title}: ${label}`, await show(scriptOf(quiz, way))];
-      assert.ok(way.outcome(end) && way.why, name);
-      assert.ok(way.isSafe ? isWhole(end) : way.outcome(right) === null, `${name}: only an unsafe pick does harm`);
+    assert.ok(invariantsHold(right) && quiz.correctBranch.outcome?.(right) !== null, quiz.title);
+
+    for (const { text, picks } of quiz.questions)
+      assert.equal(picks.filter(([, branch]) => branch === null).length, 1, text);
+    for (const [label, branch] of [
+      ...quiz.questions.flatMap(({ picks }) => picks),
+      ...(quiz.extraBranches ?? []),
+    ].filter(([, branch]) => branch)) {
+      const name = `${quiz.title}: ${label}`;
+      const end = await show(scriptOf(quiz, branch));
+      assert.ok(branch.outcome(end) && branch.why, name);
+      assert.ok(
+        branch.isSafe ? invariantsHold(end) : branch.outcome(right) === null,
+        `${name}: only an unsafe pick does harm`,
+      );
       if (label === "n4 n5 n6")
-        assert.match(way.outcome(end), /^In s\d, n4 and n5 chose/, "the vote of n1 does not count");
-      const before = await show(scriptOf(quiz, { mutant: way.mutant, steps: "" }));
+        assert.match(branch.outcome(end), /^In s\d, n4 and n5 chose/, "the vote of n1 does not count");
+      const before = await show(scriptOf(quiz, { mutant: branch.mutant, steps: "" }));
       assert.deepEqual(before.view.table, start.view.table, `${name}: the pick does not change the past`);
     }
   }
@@ -520,8 +576,12 @@ const HARM = new Map([
   ["Who votes in this slot?", /^✗ s2\s+z ≠ y/],
 ]);
 
-/** Answers the last question wrongly, and then correctly. @param {Page} page @param {import("../page/lessons.js").Quiz} quiz */
-async function predict(page, { title, questions, unseen: rows = [] }) {
+/**
+ * Answers the last question wrongly, and then correctly.
+ * @param {Page} page
+ * @param {import("../page/lessons.js").Quiz} quiz
+ */
+async function predict(page, { title, questions, hiddenNodes = [] }) {
   const shown = (/** @type {string} */ parts) =>
     page.value(
       `[...document.querySelectorAll("${parts}")].some((it) => it.checkVisibility({ visibilityProperty: true }))`,
@@ -536,19 +596,21 @@ async function predict(page, { title, questions, unseen: rows = [] }) {
   };
   const secrets = [
     "#reasons, #hint, #voters, #drawing",
-    ...rows.map((node) => `#slots tbody > :nth-child(${node[1]}) .cell`),
+    ...hiddenNodes.map((node) => `#slots tbody > :nth-child(${node[1]}) .cell`),
   ];
   assert.equal(await shown(secrets.join()), false, title);
   assert.ok(!(await page.value(goal)).includes(title));
   assert.equal(await page.value(`document.getElementById("next").ariaDisabled`), "true");
-  const right = questions.map(({ picks }) => picks.find(([, way]) => !way)[0]);
+
+  const right = questions.map(({ picks }) => picks.find(([, branch]) => !branch)[0]);
   for (const [index, label] of right.slice(0, -1).entries()) {
     await page.click(label);
     await page.until(`document.getElementById("asked").textContent === ${JSON.stringify(questions[index + 1].text)}`);
   }
-  const [label, { why, isSafe }] = questions.at(-1).picks.find(([, way]) => way);
+  const [label, { why, isSafe }] = questions.at(-1).picks.find(([, branch]) => branch);
   await watch(label, why);
   assert.match(await page.value(goal), isSafe ? /^This is safe/ : /^✗/);
+
   const banner = `getComputedStyle(document.getElementById("lesson")).backgroundColor`;
   const wrong = await page.value(banner);
   const beginnings = await page.value(
@@ -577,23 +639,25 @@ testPage(
   "a link opens a lesson at its question, and no node or suggestion gives the answer",
   "#lesson-12",
   async (page) => {
-    await page.until(isIn("My vote is not the result"));
+    await page.until(isInLesson("My vote is not the result"));
     assert.equal(await page.value("document.activeElement.role"), "group", "the focus is on no answer");
+
     await selectNode(page, "n2");
     assert.doesNotMatch(await page.value(`document.getElementById("selected").innerText`), /yz|On disk/);
     assert.equal(await page.value(`document.querySelectorAll("main .next").length`), 0);
+
     await page.value(`location.hash = "#lesson-5"`);
-    await page.until(isIn("A crash before the sync"));
+    await page.until(isInLesson("A crash before the sync"));
     await page.value("history.back()");
-    await page.until(isIn("My vote is not the result"));
+    await page.until(isInLesson("My vote is not the result"));
   },
 );
 
-testPage("after a lesson, another run plays by itself", FIRST, async (page) => {
+testPage("after a lesson, another run plays by itself", FIRST_LESSON, async (page) => {
   await page.value(`document.getElementById("speed").selectedOptions[0].value = "1"`);
   await page.click("Lessons");
   await page.click("Who votes in this slot?");
-  await page.until(isIn("Who votes in this slot?"));
+  await page.until(isInLesson("Who votes in this slot?"));
   for (const label of ["n1 n2 n3", "n1 n2 n3", "not known yet"]) await page.click(label);
   await page.until(`${goal}.startsWith("✓")`);
   await page.click("What if n1 does not wait?");
@@ -602,11 +666,16 @@ testPage("after a lesson, another run plays by itself", FIRST, async (page) => {
   await page.until(`${goal}.startsWith("This is safe. n1 rejects y while only s0 is in flight.")`);
 });
 
-/** Solves these lessons, the first of which is open. @param {Page} page @param {number} from @param {number} to */
+/**
+ * Solves these lessons, the first of which is open.
+ * @param {Page} page
+ * @param {number} from
+ * @param {number} to
+ */
 async function solve(page, from, to) {
   for (const [index, lesson] of [...LESSONS.entries()].slice(from, to)) {
-    const { title, solution = "", isAsked } = lesson;
-    await page.until(isIn(title));
+    const { title, solution = "", requiresGuess } = lesson;
+    await page.until(isInLesson(title));
     const steps = solution.split("\n").filter((line) => line !== "" && !line.startsWith("#")).length;
     if ("questions" in lesson) await predict(page, lesson);
     else {
@@ -614,13 +683,15 @@ async function solve(page, from, to) {
       await page.until(`document.getElementById("where").textContent === "0 of ${steps}"`);
     }
     for (let step = 1; step <= steps; step += 1) {
-      if (isAsked) await page.click("Yes");
+      if (requiresGuess) await page.click("Yes");
       assert.ok(await page.value(`!${goal}.startsWith("✓")`), `${title}: the goal is reached only at the end`);
+
       await page.press("ArrowRight");
       await page.until(isAt(step));
     }
-    if (isAsked) {
+    if (requiresGuess) {
       assert.ok(await page.value(`!${goal}.startsWith("✓")`), `${title}: the question comes first`);
+
       await page.click("Yes");
     }
     await page.until(`${goal}.startsWith("✓ Goal reached: ${title}")`);
@@ -630,13 +701,15 @@ async function solve(page, from, to) {
 }
 
 // These are two tests, because Chromium allows a page only 200 changes of its address in ten seconds.
-testPage("each of the lessons 1 to 8 can be solved, and leads to the next one", FIRST, (page) => solve(page, 0, 8));
+testPage("each of the lessons 1 to 8 can be solved, and leads to the next one", FIRST_LESSON, (page) =>
+  solve(page, 0, 8),
+);
 
-testPage("each later lesson can be solved, and leads to the next one", FIRST, async (page) => {
+testPage("each later lesson can be solved, and leads to the next one", FIRST_LESSON, async (page) => {
   await page.click("Lessons");
   await page.click(LESSONS[8].title);
   await solve(page, 8, 15);
-  await page.until(isIn(LESSONS[15].title));
+  await page.until(isInLesson(LESSONS[15].title));
 });
 
 testPage("the lesson about a split can be solved", "#lesson-18", (page) => solve(page, 17, 18));
@@ -656,7 +729,7 @@ test("each lesson shows the buttons that its solution needs", () => {
   }
 });
 
-testPage("only a right answer about this moment reaches a goal", hash(HEAD), async (page) => {
+testPage("only a right answer about this moment reaches a goal", hash(BASIC_HEADER), async (page) => {
   await page.click("Lessons");
   await page.click("The first proposal");
   await page.until(`${goal}.startsWith("The first proposal") && ${isAt(0)}`); // the run before the lesson is at step 0 too
@@ -669,9 +742,11 @@ testPage("only a right answer about this moment reaches a goal", hash(HEAD), asy
   ]) {
     await page.until(`document.querySelector("#question button") !== null && ${isAt(2)}`);
     assert.equal(await page.value(`${goal}.startsWith("✓")`), false);
+
     await page.click(/** @type {string} */ (answer));
     assert.match(await page.value(verdict), /** @type {RegExp} */ (expected));
     assert.equal(await page.value(`${goal}.startsWith("✓")`), answer === "Yes");
+
     for (const [key, step] of /** @type {[string, number][]} */ ([
       ["ArrowLeft", 1],
       ["ArrowRight", 2],
@@ -683,7 +758,7 @@ testPage("only a right answer about this moment reaches a goal", hash(HEAD), asy
   assert.equal(await page.value(`${goal}.startsWith("✓")`), false, "the answer was about an earlier run");
 });
 
-testPage("a lesson is not solved without its goal, and says what is missing", FIRST, async (page) => {
+testPage("a lesson is not solved without its goal, and says what is missing", FIRST_LESSON, async (page) => {
   const retries = ["n1", "n2", "n1", "n1", "n2", "n1", "n1", "n2", "n1", "n1", "n2", "n1"].map(
     (node) => `Retry timer fires: ${node}`,
   );
@@ -712,12 +787,12 @@ testPage("a lesson is not solved without its goal, and says what is missing", FI
 
 testPage(
   "goal, question and next step are in view together on a phone",
-  FIRST,
+  FIRST_LESSON,
   async (page) => {
     for (const { title } of LESSONS) {
       await page.click("Lessons");
       await page.click(title);
-      await page.until(isIn(title));
+      await page.until(isInLesson(title));
       for (const place of ["0", "document.body.scrollHeight"]) {
         await page.value(`window.scrollTo(0, ${place})`);
         const edges = await page.value(
@@ -733,19 +808,19 @@ testPage(
   { width: 360, height: 640 },
 );
 
-const log = (/** @type {string} */ protocol, nodes = 3) =>
+const logScript = (/** @type {string} */ protocol, nodes = 3) =>
   `protocol ${protocol}\nnodes ${nodes}\ndisk at-once\nloopback at-once\nrequest n1 campaign\nstabilize\n`;
-const names = (/** @type {string} */ parts) =>
+const namesOf = (/** @type {string} */ parts) =>
   `[...document.querySelectorAll("${parts}")].map((it) => it.ariaLabel ?? it.textContent)`;
 /** The parts that are not wholly on the screen, or that something else covers. */
-const unseen = (/** @type {string} */ parts) => `[...document.querySelectorAll("${parts}")].filter((it) => {
+const obscured = (/** @type {string} */ parts) => `[...document.querySelectorAll("${parts}")].filter((it) => {
   const { left, right, top, bottom } = it.getBoundingClientRect();
   const isCovered = !it.contains(document.elementFromPoint((left + right) / 2, (top + bottom) / 2));
   return isCovered || left < 0 || top < 0 || innerWidth < right || innerHeight < bottom;
 }).map((it) => it.outerHTML)`;
-const TOGETHER = "body:not([data-unseen]) #next, [data-unseen] #question button, #ring button, #slots tbody th";
-const CUT = `[...document.querySelectorAll("#ring:not(.crowded) .pile :is(b, small), #reasons")].filter((it) => it.clientWidth < it.scrollWidth || it.clientHeight + 3 < it.scrollHeight).map((it) => it.textContent)`;
-const CROWD = `${log("multi", 7)}${[2, 3, 4, 5, 6, 7].map((node) => `request n${node} campaign\n`).join("")}request n1 propose a\n`;
+const ESSENTIAL_PARTS = "body:not([data-unseen]) #next, [data-unseen] #question button, #ring button, #slots tbody th";
+const CLIPPED_TEXTS = `[...document.querySelectorAll("#ring:not(.crowded) .pile :is(b, small), #reasons")].filter((it) => it.clientWidth < it.scrollWidth || it.clientHeight + 3 < it.scrollHeight).map((it) => it.textContent)`;
+const CROWDED_RUN = `${logScript("multi", 7)}${[2, 3, 4, 5, 6, 7].map((node) => `request n${node} campaign\n`).join("")}request n1 propose a\n`;
 
 for (const [width, height] of [
   [390, 844],
@@ -753,21 +828,24 @@ for (const [width, height] of [
 ]) {
   testPage(
     `picture, table and next step are in view together at ${width} × ${height}`,
-    hash(CROWD, 9),
+    hash(CROWDED_RUN, 9),
     async (page) => {
-      assert.equal((await page.value(names(".pile"))).length, 42);
+      assert.equal((await page.value(namesOf(".pile"))).length, 42);
+
       await selectNode(page, "n7");
-      assert.deepEqual(await page.value(unseen(`${TOGETHER}, #selected button`)), []);
+      assert.deepEqual(await page.value(obscured(`${ESSENTIAL_PARTS}, #selected button`)), []);
+
       for (const { title } of LESSONS) {
         await page.click("Lessons");
         await page.click(title);
-        await page.until(isIn(title));
+        await page.until(isInLesson(title));
         assert.deepEqual(
-          await page.value(unseen(`#goal, ${TOGETHER}, [data-unseen][data-timed] #settings input`)),
+          await page.value(obscured(`#goal, ${ESSENTIAL_PARTS}, [data-unseen][data-timed] #settings input`)),
           [],
           title,
         );
-        assert.deepEqual(await page.value(CUT), [], title);
+        assert.deepEqual(await page.value(CLIPPED_TEXTS), [], title);
+
         const panels = await page.value(
           `[...document.querySelectorAll("main .card")].filter((it) => it.checkVisibility()).length`,
         );
@@ -780,36 +858,41 @@ for (const [width, height] of [
 
 testPage(
   "envelopes are lost and delivered in the picture, and the table shows the gap",
-  hash(`${log("small")}request n1 propose a\nrequest n1 propose b\n`, 4),
+  hash(`${logScript("small")}request n1 propose a\nrequest n1 propose b\n`, 4),
   async (page) => {
-    assert.deepEqual(await page.value(names("#selected button")), []);
-    assert.deepEqual(await page.value(names(".leader")), ["Node n1, leader in b1.1"]);
+    assert.deepEqual(await page.value(namesOf("#selected button")), []);
+    assert.deepEqual(await page.value(namesOf(".leader")), ["Node n1, leader in b1.1"]);
+
     await page.click("Envelope from n1 to n2: Accept b1.1 s0 a, and 1 more");
     await page.click("Drop Accept b1.1 s0 a from n1 to n2");
     await page.until(isAt(5));
     await page.click("Envelope from n1 to n2: Accept b1.1 s1 b");
     await page.until(isAt(6));
-    assert.deepEqual(await page.value(names("#slots tr:nth-child(2) .cell")), [
+    assert.deepEqual(await page.value(namesOf("#slots tr:nth-child(2) .cell")), [
       "a gap",
       "voted for b in b1.1",
       "empty",
       "empty",
     ]);
+
     await clickAtNode(page, "Crash: n3");
     await page.until(isAt(7));
     assert.deepEqual(
-      await page.value(names(".pile")),
+      await page.value(namesOf(".pile")),
       ["Envelope from n2 to n1: Accepted b1.1 s1"],
       "no envelopes pile up at n3",
     );
+
     await page.press("Escape");
-    assert.deepEqual(await page.value(`[${names("#selected button")}, document.activeElement.ariaLabel]`), [
+    assert.deepEqual(await page.value(`[${namesOf("#selected button")}, document.activeElement.ariaLabel]`), [
       [],
       "Node n3, down",
     ]);
+
     // The value has been chosen for two steps, and the student has not answered.
     await page.value(DRAWN);
     assert.doesNotMatch(await page.value(`document.getElementById("paper").textContent`), /b is chosen/);
+
     await page.click("Yes");
     await page.until(`document.getElementById("paper").textContent.includes("b is chosen")`);
   },
@@ -817,22 +900,23 @@ testPage(
 
 testPage(
   "the client sends a command twice, reads, and the table follows a long log",
-  hash(`${log("raft")}${"request n1 propose a\nstabilize\n".repeat(8)}`, 18),
+  hash(`${logScript("raft")}${"request n1 propose a\nstabilize\n".repeat(8)}`, 18),
   async (page) => {
     for (const [index, button] of ["Send", "Send again", "Finish", "Read", "Finish"].entries()) {
       await page.click(button);
       await page.until(isAt(19 + index));
     }
     assert.deepEqual(
-      await page.value(names("#calls li")),
+      await page.value(namesOf("#calls li")),
       ["A1:x", "A1:x", "read 1"].map((what) => `${what} to n1: response “aaaaaaaax”`),
     );
-    assert.deepEqual(await page.value(names("#reasons li:last-child")), ["n1 responds to read 1 with “aaaaaaaax”."]);
-    assert.deepEqual(await page.value(unseen("#client button, .cell[title^='learned A1:x']")), []);
+    assert.deepEqual(await page.value(namesOf("#reasons li:last-child")), ["n1 responds to read 1 with “aaaaaaaax”."]);
+    assert.deepEqual(await page.value(obscured("#client button, .cell[title^='learned A1:x']")), []);
+
     await page.value(`document.getElementById("quiet").click()`);
     await clickAtNode(page, "Heartbeat timer fires: n1");
     await page.until(isAt(28));
-    assert.deepEqual(await page.value(names(".pile")), []);
+    assert.deepEqual(await page.value(namesOf(".pile")), []);
   },
   { width: 390, height: 844 },
 );
@@ -844,7 +928,7 @@ const WATCH_MOTION = `globalThis.moved = [];
 for (const still of [false, true]) {
   testPage(
     `a message that arrives ${still ? "does not move if the student wants no motion" : "moves to its receiver"}`,
-    FIRST,
+    FIRST_LESSON,
     async (page) => {
       await page.click("Ask n1 to propose blue");
       await page.until(isAt(1));
@@ -857,10 +941,11 @@ for (const still of [false, true]) {
   );
 }
 
-testPage("a script file opens with its comments, and Finish plays it to its end", FIRST, async (page) => {
+testPage("a script file opens with its comments, and Finish plays it to its end", FIRST_LESSON, async (page) => {
   await page.value(`(() => {
-    const [files, input] = [new DataTransfer(), document.getElementById("file")];
-    files.items.add(new File([${JSON.stringify(book("keep-the-value"))}], "my.script"));
+    const files = new DataTransfer();
+    const input = document.getElementById("file");
+    files.items.add(new File([${JSON.stringify(bookScript("keep-the-value"))}], "my.script"));
     input.files = files.files;
     input.dispatchEvent(new Event("change"));
   })()`);
@@ -874,40 +959,42 @@ testPage("a script file opens with its comments, and Finish plays it to its end"
   assert.match(decodeURIComponent(await page.value("location.hash")), /# n2 reports its vote/);
 });
 
-testPage("a copied link says where it works", FIRST, async (page) => {
+testPage("a copied link says where it works", FIRST_LESSON, async (page) => {
   await page.value(`navigator.clipboard.writeText = () => Promise.resolve()`);
   await page.click("Copy link");
   await page.until(`document.getElementById("problem").textContent.includes("only on this machine")`);
 });
 
-testPage("a link ends a lesson, and the Back button of the browser returns to it", FIRST, async (page) => {
+testPage("a link ends a lesson, and the Back button of the browser returns to it", FIRST_LESSON, async (page) => {
   await page.click("Lessons");
   await page.click("A crash before the sync");
-  await page.until(isIn("A crash before the sync"));
-  await page.value(`location.hash = ${JSON.stringify(hash(`${HEAD}request n1 propose blue\ncrash n1\n`, 2))}`);
+  await page.until(isInLesson("A crash before the sync"));
+  await page.value(`location.hash = ${JSON.stringify(hash(`${BASIC_HEADER}request n1 propose blue\ncrash n1\n`, 2))}`);
   await page.until(isAt(2));
   assert.ok(await page.value(`document.getElementById("lesson").hidden`));
+
   await page.value("history.back()");
   await page.until(`!document.getElementById("lesson").hidden`);
 });
 
-testPage("without a clipboard, a script keeps its lines", hash(`${HEAD}crash n1\n`, 1), async (page) => {
+testPage("without a clipboard, a script keeps its lines", hash(`${BASIC_HEADER}crash n1\n`, 1), async (page) => {
   await page.until(isAt(1));
   await page.value(`navigator.clipboard.writeText = () => Promise.reject(new Error("not allowed"))`);
   await page.click("Copy script");
   await page.until(`document.querySelector("dialog textarea") !== null`);
-  assert.equal(await page.value(`document.querySelector("dialog textarea").value`), `${HEAD}\ncrash n1\n`);
+  assert.equal(await page.value(`document.querySelector("dialog textarea").value`), `${BASIC_HEADER}\ncrash n1\n`);
 });
 
 test("a suggested value that the student has not changed is replaced, and a typed one stays", () =>
-  inPage(url + FIRST, async (page) => {
-    const shown = await page.value(`import("./dom.js").then(({ el, fill }) => {
+  inPage(url + FIRST_LESSON, async (page) => {
+    const shown = await page.value(`import("./dom.js").then(({ el, setChildren }) => {
     const parent = document.createElement("div");
     const field = (value) => el("input", { value, "data-key": "value" });
-    fill(parent, field("blue"));
-    fill(parent, field("red"));
-    const [suggested] = [parent.firstChild.value, parent.firstChild.value = "typed"];
-    fill(parent, field("green"));
+    setChildren(parent, field("blue"));
+    setChildren(parent, field("red"));
+    const suggested = parent.firstChild.value;
+    parent.firstChild.value = "typed";
+    setChildren(parent, field("green"));
     return [suggested, parent.firstChild.value];
   })`);
     assert.deepEqual(shown, ["red", "typed"]);
@@ -930,28 +1017,46 @@ test("other sites are refused", async () => {
   assert.equal(await status({ host }, "http://example.com/"), 403);
 });
 
-/** Sets a slider, as a student does by dragging it. @param {Page} page @param {string} id @param {number} value */
-const drag = (page, id, value) =>
+/**
+ * Sets a slider, as a student does by dragging it.
+ * @param {Page} page
+ * @param {string} id
+ * @param {number} value
+ */
+const dragSlider = (page, id, value) =>
   page.value(
     `{ const it = document.getElementById("${id}"); it.value = ${value}; it.dispatchEvent(new Event("input", { bubbles: true })); }`,
   );
-/** Makes the clock so quick that a test need not wait for it. @param {Page} page */
-const hurry = (page) => page.value(`document.getElementById("speed").selectedOptions[0].value = "20"`);
+
+/**
+ * Makes the clock so quick that a test need not wait for it.
+ * @param {Page} page
+ */
+const speedUpClock = (page) => page.value(`document.getElementById("speed").selectedOptions[0].value = "20"`);
 const moments = `document.getElementById("moments").textContent`;
 const isRunning = `"running" in document.body.dataset`;
 const timers = `[...document.querySelectorAll("[data-timer]")].map((it) => Number(it.style.getPropertyValue("--left")))`;
 
-/** Lets time pass in a page whose frames the test controls, until an expression is true.
- * @param {Page} page @param {string} expression @param {() => Promise<void>} [look]  Is called after each tenth of a second. */
+/**
+ * Lets time pass in a page whose frames the test controls, until an expression is true.
+ * @param {Page} page
+ * @param {string} expression
+ * @param {() => Promise<void>} [look] Called after each tenth of a second.
+ */
 async function passUntil(page, expression, look) {
   for (let tenths = 0; !(await page.value(expression)); tenths += 1) {
     assert.ok(tenths < 2000, `this never became true: ${expression}`);
+
     await page.value("pass(100)");
     await look?.();
   }
 }
 
-/** Saves a picture of the page if `SCREENSHOTS` names a folder. @param {Page} page @param {string} name */
+/**
+ * Saves a picture of the page if `SCREENSHOTS` names a folder.
+ * @param {Page} page
+ * @param {string} name
+ */
 async function screenshot(page, name) {
   if (process.env.SCREENSHOTS)
     writeFileSync(
@@ -973,14 +1078,16 @@ for (const [width, height] of [
           await screenshot(page, `${width}-${moment}`);
           assert.deepEqual(
             await page.value(
-              unseen("#invite, #first, #crash, #run, .node, #slots tbody th, #status, #band, #moments li:first-child"),
+              obscured(
+                "#invite, #first, #crash, #run, .node, #slots tbody th, #status, #band, #moments li:first-child",
+              ),
             ),
             [],
             moment,
           );
           assert.equal(await page.value("document.documentElement.scrollWidth <= innerWidth"), true);
         };
-        await passUntil(page, `${learned("A2:y")} && document.querySelector(".flying svg") !== null`);
+        await passUntil(page, `${hasLearned("A2:y")} && document.querySelector(".flying svg") !== null`);
         await page.value("pass(100).then(() => pass(100)).then(() => pass(100))");
         await look("1-before");
         await page.click("Crash the leader");
@@ -992,23 +1099,26 @@ for (const [width, height] of [
           [true, true],
           "both timers run down",
         );
+
         await passUntil(page, `/n[23] starts an election/.test(${moments})`);
         await page.value("pass(100).then(() => pass(100)).then(() => pass(100))");
-        assert.deepEqual(await page.value(`[${names(".node.leader")}, ${names(".outage")}]`), [[], ["down"]]);
-        assert.match((await page.value(names(".flying"))).join(), /Prepare/);
+        assert.deepEqual(await page.value(`[${namesOf(".node.leader")}, ${namesOf(".outage")}]`), [[], ["down"]]);
+        assert.match((await page.value(namesOf(".flying"))).join(), /Prepare/);
+
         await look("2-election");
-        await passUntil(page, `${learned("A5:b")}`);
+        await passUntil(page, `${hasLearned("A5:b")}`);
         assert.match(
-          await page.value(`${names(".node.leader")} + ${names(".outage")}`),
+          await page.value(`${namesOf(".node.leader")} + ${namesOf(".outage")}`),
           /^Node n[23], leader in b\d.[23]\d{3} ms$/,
         );
+
         await look("3-after");
       },
       { width, height, hasFrames: true },
     ));
 }
 
-for (const { name, script } of CLUSTERS.slice(1)) {
+for (const { name, script } of PRESETS.slice(1)) {
   testPage(`${name} goes on after a fault`, "", async (page) => {
     await page.value(
       `{ const it = document.getElementById("clusters"); it.value = ${JSON.stringify(script)}; it.dispatchEvent(new Event("change")); }`,
@@ -1016,8 +1126,8 @@ for (const { name, script } of CLUSTERS.slice(1)) {
     await page.until(
       `decodeURIComponent(location.hash).includes(${JSON.stringify(script.split("\n\n")[0])}) && ${isRunning}`,
     );
-    await hurry(page);
-    await page.until(name.startsWith("Basic") ? `${moments}.includes("tries again")` : learned("A2:y"));
+    await speedUpClock(page);
+    await page.until(name.startsWith("Basic") ? `${moments}.includes("tries again")` : hasLearned("A2:y"));
     await page.click(name.startsWith("Basic") ? "Restart n3" : "Crash the leader");
     await page.until(`/gets a response again|learns (blue|red)/.test(${moments})`);
     assert.match(await page.value(`document.getElementById("counts").textContent`), /All invariants hold/);
@@ -1025,8 +1135,8 @@ for (const { name, script } of CLUSTERS.slice(1)) {
 }
 
 testPage("a student pauses, acts by hand, goes back, and shares the run", "", async (page) => {
-  await hurry(page);
-  await page.until(learned("A2:y"));
+  await speedUpClock(page);
+  await page.until(hasLearned("A2:y"));
   await selectNode(page, "n1");
   await page.click("Crash: n1");
   await page.until(`${moments}.includes("gets a response again")`);
@@ -1046,26 +1156,31 @@ testPage("a student pauses, acts by hand, goes back, and shares the run", "", as
   await page.until(`location.hash.startsWith("#${await position()}:")`);
   // The receiver of the link sees the rest of the run as it was, with the restart.
   await inPage(await page.value("location.href"), async (other) => {
-    await hurry(other);
+    await speedUpClock(other);
     await other.click("Run the clock");
     await other.until(`${moments} === ${JSON.stringify(story)}`);
   });
 });
 
-const FIVE = hash(CLUSTERS[1].script, 3);
+const FIVE_NODES = hash(PRESETS[1].script, 3);
 const sides = `[...document.querySelectorAll(".side")].map((it) => it.ariaLabel.replace("Side with ", "") + ": " + it.querySelector("b").textContent).join(" | ")`;
 const status = `document.getElementById("status").textContent`;
 const visible = (/** @type {string} */ parts) =>
   `[...document.querySelectorAll("${parts}")].filter((it) => it.checkVisibility())`;
-/** The middle of the first of these parts. @param {Page} page @param {string} part */
-const middle = (page, part) =>
+
+/**
+ * The middle of the first of these parts.
+ * @param {Page} page
+ * @param {string} part
+ */
+const centreOf = (page, part) =>
   page.value(
     `(({ x, y, width, height }) => ({ x: x + width / 2, y: y + height / 2 }))(document.querySelector('${part}').getBoundingClientRect())`,
   );
 
 testPage(
   "the network is split and healed with a button, the keyboard, the mouse and a finger, while the clock runs",
-  FIVE,
+  FIVE_NODES,
   async (page) => {
     const becomes = (/** @type {string} */ expected) =>
       page.until(`${sides} === "${expected}" && ${isRunning} && document.getAnimations().length === 0`);
@@ -1078,9 +1193,11 @@ testPage(
     for (const key of ["ArrowDown", "ArrowDown", "ArrowDown", "Enter"]) await page.press(key);
     await becomes("n1, n3: ✗ no majority | n2, n4, n5: ✓ a majority");
     assert.doesNotMatch(await page.value(moments), /n1 n2 \|/, "a split that the keys pass is not made");
+
     await heal();
     // The line passes between the two lowest nodes and the others.
-    const [high, low] = [await middle(page, '[data-key="n2"]'), await middle(page, '[data-key="n3"]')];
+    const high = await centreOf(page, '[data-key="n2"]');
+    const low = await centreOf(page, '[data-key="n3"]');
     const line = [0, 1, 2].map((step) => ({ x: high.x - 150 * step, y: (high.y + low.y) / 2 }));
     for (const [index, type] of ["mousePressed", "mouseMoved", "mouseReleased"].entries())
       await page.send("Input.dispatchMouseEvent", { type, ...line[index], button: "left" });
@@ -1093,7 +1210,10 @@ testPage(
   },
 );
 
-/** The messages that lie on a node, and the parts of the picture and the story whose letters are smaller than this. @param {number} pixels */
+/**
+ * The messages that lie on a node, and the parts of the picture and the story whose letters are smaller than this.
+ * @param {number} pixels
+ */
 const illegible = (pixels) => `[
   ...${visible(".flying:not(.routine), .pile")}.filter((message) => ${visible(".node")}.some((node) => {
     const [one, other] = [message, node].map((it) => it.getBoundingClientRect());
@@ -1110,43 +1230,47 @@ for (const [width, height, pixels] of [
 ]) {
   test(`one side of a split answers while the other waits, and a pause is calm, at ${width} × ${height}`, () =>
     inPage(
-      url + FIVE,
+      url + FIVE_NODES,
       async (page) => {
         const isLegible = async () => assert.deepEqual(await page.value(illegible(pixels)), []);
         await page.value(`document.getElementById("speed").selectedOptions[0].value = "200"`);
         await page.click("Run the clock");
-        await passUntil(page, learned("A1:x"), isLegible);
+        await passUntil(page, hasLearned("A1:x"), isLegible);
         await page.value(
           `{ const it = document.getElementById("splits"); it.value = "n1 n2 | n3 n4 n5"; it.dispatchEvent(new Event("change")); }`,
         );
         await page.value("pass(0).then(() => document.getAnimations().forEach((it) => it.finish()))");
         assert.match(await page.value(status), /^The service is down until n3, n4 or n5 wins an election/);
+
         await passUntil(page, `document.querySelector(".quorum .caller.answered") !== null`, isLegible);
-        assert.deepEqual(await page.value(names(".caller")), [
+        assert.deepEqual(await page.value(namesOf(".caller")), [
           "Client A ✗ waiting on A2:y",
           "Client B ✓ completed B1:g",
         ]);
+
         await screenshot(page, `${width}-split`);
         await page.click("Pause");
         await page.until(`"calm" in document.body.dataset`);
         await screenshot(page, `${width}-pause`);
         await isLegible();
-        assert.deepEqual(await page.value(unseen("#cut, #next, .node, #status, #move, #slots tbody th")), []);
+        assert.deepEqual(await page.value(obscured("#cut, #next, .node, #status, #move, #slots tbody th")), []);
         assert.deepEqual(await page.value(`${visible("main .card")}.map((it) => it.id)`), ["picture", "log", "clock"]);
+
         await page.click("Run the clock");
-        await passUntil(page, learned("B9:o"));
+        await passUntil(page, hasLearned("B9:o"));
         await screenshot(page, `${width}-later`);
         assert.deepEqual(
-          await page.value(`[${names(".pinned b")}, ${unseen(".pinned")}]`),
+          await page.value(`[${namesOf(".pinned b")}, ${obscured(".pinned")}]`),
           [["A2:y", "A2:y", "B1:g", "B1:g", "B1:g"], []],
           "the lost votes stay in view",
         );
+
         await page.click("Heal the network");
         await passUntil(
           page,
           `${moments}.includes("n1 and n2 had voted for A2:y in s1, but there were too few votes")`,
         );
-        assert.equal((await page.value(names(".pinned b")))[0], "B1:g");
+        assert.equal((await page.value(namesOf(".pinned b")))[0], "B1:g");
       },
       { width, height, hasFrames: true, dark: width === 1024 },
     ));
@@ -1154,7 +1278,7 @@ for (const [width, height, pixels] of [
 
 testPage(
   "the captions and the clients of narrow sides fit on a phone",
-  hash(`${log("multi", 7)}cut n1\ncut n2\ncut n3\n`, 5),
+  hash(`${logScript("multi", 7)}cut n1\ncut n2\ncut n3\n`, 5),
   async (page) => {
     for (const sides of [4, 3, 2]) {
       await page.until(`document.querySelectorAll(".side").length === ${sides}`);
@@ -1164,6 +1288,7 @@ testPage(
         ),
         [],
       );
+
       await screenshot(page, `390-${sides}-sides`);
       await page.click("Back");
     }
@@ -1174,7 +1299,7 @@ testPage(
 for (const dark of [false, true]) {
   testPage(
     `the links have enough contrast in ${dark ? "dark" : "light"} mode`,
-    FIVE,
+    FIVE_NODES,
     async (page) => {
       // The relative luminance and the ratio of 3 for graphics are those of WCAG 2.2, criterion 1.4.11.
       const luminance = (/** @type {string} */ colour) =>
@@ -1186,7 +1311,7 @@ for (const dark of [false, true]) {
         `[getComputedStyle(document.querySelector(".link")).stroke, getComputedStyle(document.getElementById("picture")).backgroundColor]`,
       );
       const [low, high] = colours.map(luminance).sort((one, other) => one - other);
-      assert.ok(3 <= high / low && (await page.value(names(".link"))).length === 10, `${colours}`);
+      assert.ok(3 <= high / low && (await page.value(namesOf(".link"))).length === 10, `${colours}`);
     },
     { dark },
   );
@@ -1194,7 +1319,7 @@ for (const dark of [false, true]) {
 
 testPage(
   "a pause opens other panels on request and remembers them, and a single link can be cut there",
-  FIVE,
+  FIVE_NODES,
   async (page) => {
     const panels = `${visible("main .card")}.map((it) => it.id || it.dataset.key).join()`;
     await page.until(`${panels} === "picture,log,clock"`);
@@ -1209,7 +1334,7 @@ testPage(
 );
 
 testPage("after a second crash, the page says that a majority is missing", "", async (page) => {
-  await hurry(page);
+  await speedUpClock(page);
   await page.click("Crash the leader");
   await page.until(`${moments}.includes("gets a response again")`);
   await page.click("Crash the leader");
@@ -1218,16 +1343,18 @@ testPage("after a second crash, the page says that a majority is missing", "", a
     await page.value(status),
     /too few nodes are running: 1 of 3 nodes is not a majority. To recover, restart n1.$/,
   );
+
   await page.click("Restart n1");
   await page.until(`${status}.startsWith("The service is up")`);
 });
 
 testPage(
   "the clock goes on from a run that was played by hand",
-  hash(`${log("multi", 5)}crash n1\n`, 3),
+  hash(`${logScript("multi", 5)}crash n1\n`, 3),
   async (page) => {
     assert.match(await page.value(hint), /You can run the clock/);
-    await hurry(page);
+
+    await speedUpClock(page);
     await page.click("Run the clock");
     await page.until(`${moments}.includes("gets a response again")`);
   },
@@ -1239,12 +1366,13 @@ testPage(
   async (page) => {
     await page.leave("location.reload()");
     await page.until(`"running" in document.body.dataset`);
-    await drag(page, "timeout", 400);
+    await dragSlider(page, "timeout", 400);
     await page.click("Crash the leader");
     await page.click("Crash the leader");
     await page.click("Pause");
     await page.until(`!(${isRunning}) && decodeURIComponent(location.hash).includes("crash n1  # at")`);
     assert.equal(await page.value(`document.getElementById("problem").textContent`), "");
+
     await page.value(`location.hash = "#lesson-16"`);
     await page.until(`document.getElementById("question").textContent.includes("less than 150 ms")`);
   },
@@ -1266,7 +1394,7 @@ testPage("the running cluster leads a beginner to the essay", "", async (page) =
 
 testPage("the running cluster leads to lesson 1", "", async (page) => {
   await page.click("Start lesson 1");
-  await page.until(`${isIn(LESSONS[0].title)} && !(${isRunning}) && document.getElementById("intro").hidden`);
+  await page.until(`${isInLesson(LESSONS[0].title)} && !(${isRunning}) && document.getElementById("intro").hidden`);
 });
 
 for (const still of [false, true]) {
@@ -1286,7 +1414,7 @@ for (const still of [false, true]) {
 testPage("the lessons about failure detection measure what the student has predicted", "#lesson-16", async (page) => {
   const predict = async (/** @type {string[]} */ picks, /** @type {RegExp} */ expected, /** @type {string} */ next) => {
     await page.until(`"unseen" in document.body.dataset`);
-    await hurry(page);
+    await speedUpClock(page);
     for (const pick of picks) await page.click(pick);
     await page.until(`/Your prediction|Goal reached/.test(${goal})`);
     assert.match(await page.value(goal), expected);
@@ -1299,7 +1427,7 @@ testPage("the lessons about failure detection measure what the student has predi
     /^✗ .*“less than 150 ms” was wrong, and “noticing the crash” was right. The service was down for [23]\d\d ms/,
     "Predict again",
   );
-  await drag(page, "timeout", 400);
+  await dragSlider(page, "timeout", 400);
   await predict(
     ["400 to 905 ms", "noticing the crash"],
     /^✓ Goal reached.* down for [4-9]\d\d ms/,
@@ -1310,15 +1438,15 @@ testPage("the lessons about failure detection measure what the student has predi
     /^Your prediction.* 1 election started.*Now make the timeout shorter than the round trip of 30 ms/,
     "Try other settings",
   );
-  await drag(page, "timeout", 30);
-  await drag(page, "delay", 100);
+  await dragSlider(page, "timeout", 30);
+  await dragSlider(page, "delay", 100);
   await predict(
     ["none", "no"],
     /No election started.* down for 2,000 of 2,000 ms, but all invariants held/,
     "Try other settings",
   );
-  await drag(page, "timeout", 100);
-  await drag(page, "delay", 60);
+  await dragSlider(page, "timeout", 100);
+  await dragSlider(page, "delay", 60);
   await predict(
     ["several", "no"],
     /^✓ Goal reached.* elections started, \d+ of them needlessly.* all invariants held/,
@@ -1328,6 +1456,7 @@ testPage("the lessons about failure detection measure what the student has predi
     `[...document.querySelectorAll("#goal span")].map((it) => it.textContent.split(". ").length)`,
   );
   assert.deepEqual(sentences, [1, 2, 1], "the verdict has three short lines");
+
   await screenshot(page, "lesson-17");
 });
 
@@ -1335,10 +1464,11 @@ testPage(
   "in a translation, the running clock leaves the text of its buttons alone",
   "",
   async (page) => {
-    await passUntil(page, learned("A1:x"));
+    await passUntil(page, hasLearned("A1:x"));
     await page.value(`translate(); globalThis.pressed = document.querySelector("#run font")`);
-    await passUntil(page, learned("A2:y"));
+    await passUntil(page, hasLearned("A2:y"));
     assert.ok(await page.value("pressed.isConnected"), "a click on “Pause” would be lost");
+
     await page.value("pressed.click()");
     await page.until(`document.getElementById("run").textContent === "Run the clock"`);
   },
@@ -1349,7 +1479,7 @@ testPage(
   "a lesson and the clock need no optional feature of the browser",
   "",
   async (page) => {
-    await passUntil(page, learned("A1:x"));
+    await passUntil(page, hasLearned("A1:x"));
     await page.click("Start lesson 1");
     await page.until(isAt(0));
     await page.click("Ask n1 to propose blue");
@@ -1361,11 +1491,11 @@ testPage(
 for (const dark of [false, true]) {
   testPage(
     `without recent CSS, the ${dark ? "dark" : "light"} page keeps its colours and its layout`,
-    hash(`${HEAD}request n1 propose blue\nstabilize\n`, 2),
+    hash(`${BASIC_HEADER}request n1 propose blue\nstabilize\n`, 2),
     async (page) => {
       const LOOK = `["body", "#lessons", "#next", "#cut"].map((it) => getComputedStyle(document.querySelector(it)))
       .map((it) => [it.color, it.backgroundColor, it.border, it.display])`;
-      await page.until(learned("blue"));
+      await page.until(hasLearned("blue"));
       const before = await page.value(LOOK);
       await page.value(`document.styleSheets[0].disabled = true; document.adoptedStyleSheets = [new CSSStyleSheet()];
       document.adoptedStyleSheets[0].replaceSync(${JSON.stringify(withoutRecentCss(readFileSync("page/style.css", "utf8")))})`);
@@ -1407,9 +1537,9 @@ test("browsers keep finished lessons under these names, so a lesson with a new t
 });
 
 testPage("a chosen slot that one node has missed is a gap, not a hole", "#lesson-11", async (page) => {
-  await page.until(isIn("Fill the log"));
+  await page.until(isInLesson("Fill the log"));
 
-  assert.equal((await page.value(names("#slots tr:nth-child(3) .cell")))[0], "a gap");
+  assert.equal((await page.value(namesOf("#slots tr:nth-child(3) .cell")))[0], "a gap");
   assert.match(await page.value(`document.getElementById("legend").textContent`), /gap in this node's log/);
   assert.doesNotMatch(await page.value(`document.getElementById("log").innerHTML`), /\bhole\b/);
 });
@@ -1435,19 +1565,34 @@ test("the page uses the glossary's definitions", () => {
   assert.match(glossary, /examples\/README\.md[^]*`learned s0`/);
 });
 
+test("every import fits on one line and renames nothing, as the bundlers require", () => {
+  for (const folder of ["page", "../paxos-figures/essay"]) {
+    for (const name of readdirSync(folder).filter((name) => name.endsWith(".js"))) {
+      const imports = readFileSync(join(folder, name), "utf8").match(/^import .*/gm) ?? [];
+      for (const line of imports) {
+        assert.match(line, /^import \{ \w+(, \w+)* \} from "\.\/[\w-]+\.js";$/, `${folder}/${name}: ${line}`);
+      }
+    }
+  }
+});
+
 test("saved links keep their format", () => {
   const link = "#1:%23%201%20lines%0Async%0A";
-  assert.equal(address("sync\n", 1), link);
-  assert.deepEqual(inAddress(link), { script: "sync\n", at: 1, damage: null });
+  assert.equal(formatHash("sync\n", 1), link);
+  assert.deepEqual(parseHash(link), { script: "sync\n", at: 1, damage: null });
 });
 
-testPage("lesson 1 stays finished for a student who finished it under its earlier title", FIRST, async (page) => {
-  await page.value(`localStorage.setItem("paxos-lessons", '["A value is chosen"]')`);
-  await page.click("Lessons");
-  await page.click("The first proposal, done");
-});
+testPage(
+  "lesson 1 stays finished for a student who finished it under its earlier title",
+  FIRST_LESSON,
+  async (page) => {
+    await page.value(`localStorage.setItem("paxos-lessons", '["A value is chosen"]')`);
+    await page.click("Lessons");
+    await page.click("The first proposal, done");
+  },
+);
 
-// Pixels depend on the fonts of the machine. So the test compares the texts and the style from which the frames were made.
+// Pixels depend on the machine's fonts, so the test compares the texts and styles that the frames were made from.
 test("the README's animation shows this page", () =>
   inPage(
     url,
@@ -1477,14 +1622,16 @@ test("the README's animation shows this page", () =>
       // The client has its answer at the crash. A command that it sent again would take two slots, which needs an explanation.
       await passUntil(page, `document.querySelector(".caller").textContent.includes("completed A2:y")`, film);
       await page.click("Crash the leader");
-      await passUntil(page, learned("A4:a"), film);
+      await passUntil(page, hasLearned("A4:a"), film);
       assert.match(
         await page.value(`document.getElementById("counts").textContent`),
         /^Elections: 1/,
         "a first reader sees the simple case",
       );
-      const log = await page.value(names("#slots tbody tr:last-child .cell b"));
+
+      const log = await page.value(namesOf("#slots tbody tr:last-child .cell b"));
       assert.deepEqual(log.filter(Boolean), ["A1:x", "A2:y", "A3:z", "A4:a"]);
+
       const texts = await page.value(
         `["#by-clock", "#legend", "#counts", "#strip small", "#status", "#moments"].map((it) => document.querySelector(it).textContent).join()`,
       );

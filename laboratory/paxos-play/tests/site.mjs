@@ -14,7 +14,10 @@ const BOOK = dirname(process.env.PAGE ?? "../../docs/book/play.html");
 const PATH = "/paxos/";
 const TYPES = { ".html": "text/html", ".css": "text/css", ".js": "text/javascript", ".svg": "image/svg+xml" };
 
-/** The file that the site has at this path. @param {string} path */
+/**
+ * The file that the site has at this path.
+ * @param {string} path
+ */
 function fileAt(path) {
   const file = join(BOOK, decodeURIComponent(path.slice(PATH.length)) || "index.html");
   return path.startsWith(PATH) && existsSync(file) ? file : undefined;
@@ -43,7 +46,11 @@ after(async () => {
   server.closeAllConnections();
 });
 
-/** Opens a page of the site. It must find all its files. @param {string} address @param {(page: Awaited<ReturnType<typeof open>>) => Promise<void>} steps */
+/**
+ * Opens a page of the site. It must find all its files.
+ * @param {string} address
+ * @param {(page: Awaited<ReturnType<typeof open>>) => Promise<void>} steps
+ */
 async function visit(address, steps) {
   const page = await open(browser, site + address);
   try {
@@ -58,7 +65,10 @@ async function visit(address, steps) {
 const link = (/** @type {string} */ text) =>
   `[...document.links].find((it) => it.textContent.includes(${JSON.stringify(text)}))`;
 
-/** @param {Awaited<ReturnType<typeof open>>} page @param {string} text */
+/**
+ * @param {Awaited<ReturnType<typeof open>>} page
+ * @param {string} text
+ */
 async function follow(page, text) {
   await page.until(`document.readyState === "complete" && Boolean(${link(text)})`);
   await page.leave(`${link(text)}.click()`);
@@ -90,6 +100,7 @@ test("a reader goes from the first page to a chapter, and plays its lesson", () 
     await follow(page, "Open lesson");
     await page.until(`Boolean(document.getElementById("time")?.textContent)`);
     assert.equal(await page.value("location.pathname"), `${PATH}play.html`);
+
     await page.click("Next step");
     await page.value(`document.querySelector("#help details").open = true`);
     await follow(page, "Read the chapter");
@@ -123,6 +134,7 @@ test("the first page leads to the essay, and the essay to the next chapter", () 
       `new URL(document.querySelector("meta[property='og:image']").content, location).pathname`,
     );
     assert.ok(fileAt(preview), preview);
+
     await follow(page, "中文");
     await page.until(`document.title === "发明 Paxos"`);
     await follow(page, "English");

@@ -154,10 +154,11 @@ macro_rules! files {
 
 /// The page's static files, each as its URL path, content type and content.
 const FILES: &[(&str, &str, &str)] = files! {
-    "text/javascript": "main.js" "run.js" "program.js" "dom.js" "truth.js" "drawing.js" "start.js" "search.js"
-        "guide.js" "cluster.js" "ring.js" "places.js" "slots.js" "client.js" "buttons.js"
-        "lessons.js" "predictions.js" "outcomes.js" "tutor.js" "trials.js"
-        "clock.js" "motion.js" "timeline.js" "living.js"
-        "address.js" "ground.js" "splitter.js" "panels.js" "split.js";
+    "text/javascript": "address.js" "background.js" "basic-lessons.js" "client.js" "clock-lessons.js" "clock.js"
+        "cluster.js" "controls.js" "diagram.js" "dom.js" "envelopes.js" "goals.js" "guide.js" "invariants.js"
+        "keyboard.js" "layout.js" "lessons.js" "log-lessons.js" "main.js" "membership-lesson.js" "motion.js"
+        "new-run.js" "outcomes.js" "panels.js" "partition-lesson.js" "presets.js" "program.js" "ring.js" "run.js"
+        "search.js" "sharing.js" "slots.js" "splitter.js" "steps.js" "storage.js" "timeline.js" "tutor.js" "values.js"
+        "view.js";
     "text/css": "style.css";
 };

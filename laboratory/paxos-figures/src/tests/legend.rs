@@ -7,7 +7,7 @@ use crate::canvas::VALUE_STAGES;
 #[test]
 fn the_page_lists_the_same_stages_in_the_same_order() {
     let javascript = read_file("laboratory/paxos-play/page/slots.js");
-    let (_, mut remaining_code) = javascript.split_once("get(\"legend\")").expect("the legend");
+    let (_, mut remaining_code) = javascript.split_once("byId(\"legend\")").expect("the legend");
 
     // Each search continues after the previous match, which checks the order.
     for (_, stage) in VALUE_STAGES {

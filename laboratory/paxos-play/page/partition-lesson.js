@@ -1,13 +1,12 @@
-// The lesson about a split network. Nodes of `paxos-lab-log` play what the student has picked.
+// The quiz about a network partition with a leader on each side. The nodes of `paxos-lab-log` act out the student's
+// pick. The correct pick is the one with `null` in place of a branch. `lessons.js` documents the fields.
 
-import { answeredLate, oldValue, sidesDiffer } from "./outcomes.js";
-import { led, settle } from "./predictions.js";
+import { retrySucceeded, staleRead, sidesDiffer } from "./outcomes.js";
+import { clusterLedBy, cutBetween, settle } from "./steps.js";
 
 /** @import { Quiz } from "./lessons.js" */
 
-const CUTS = ["n1", "n2"].flatMap((one) =>
-  ["n3", "n4", "n5"].flatMap((other) => [`cut ${one} ${other}`, `cut ${other} ${one}`]),
-);
+const CUTS = cutBetween(["n1", "n2"], ["n3", "n4", "n5"]);
 
 const WRITES = `# Each client sends a command to the leader on its own side.
 request n1 propose A2:y
@@ -23,14 +22,20 @@ fire n3 Heartbeat
 deliver`;
 
 /** @type {Quiz} */
-export const SPLIT = {
+export const PARTITION_LESSON = {
   title: "Two sides, two leaders",
   topic: "Network partitions",
   needs: "client",
   page: "fail-over",
   goal: "The network is partitioned. n1 still thinks it is the leader, but n3, n4 and n5 have elected n3.",
   hint: "n1 can't tell a network partition from the crash of three nodes. What would n3, n4 and n5 do in each case?",
-  script: `${led("n1", "nodes 5")}\nrequest n1 propose A1:x\n${settle("n1")}\n${CUTS.join("\n")}\nrequest n3 campaign\nstabilize\n`,
+  script: `${clusterLedBy("n1", "nodes 5")}
+request n1 propose A1:x
+${settle("n1")}
+${CUTS.join("\n")}
+request n3 campaign
+stabilize
+`,
   questions: [
     {
       text: "Each leader receives a command. Whose votes does it need?",
@@ -55,8 +60,9 @@ export const SPLIT = {
           "yes, a read changes nothing",
           {
             mutant: "read-at-once",
-            steps: `${WRITES}\nrequest n1 read 1`,
-            outcome: oldValue,
+            steps: `${WRITES}
+request n1 read 1`,
+            outcome: staleRead,
             why: "n1 can't know what the other side has chosen.",
           },
         ],
@@ -80,9 +86,16 @@ export const SPLIT = {
       ],
     },
   ],
-  right: {
-    steps: `${HEALING}\nstabilize\n# Client A still has no response, so it retries with the new leader.\nrequest n3 propose A2:y\ndeliver\ndeliver`,
-    outcome: answeredLate,
+  correctBranch: {
+    steps: `${HEALING}
+stabilize
+# Client A still has no response, so it retries with the new leader.
+request n3 propose A2:y
+deliver
+deliver`,
+    outcome: retrySucceeded,
   },
-  rule: "At most one side can hold a majority of all nodes, and only that side serves clients. The other waits, and catches up once the partition heals.",
+  rule:
+    "At most one side can hold a majority of all nodes, and only that side serves clients. The other waits, " +
+    "and catches up once the partition heals.",
 };
