@@ -121,7 +121,7 @@ pub struct Curve {
 /// The style in which a curve is drawn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Line {
-    /// A solid line with markers and intervals, for measured values.
+    /// Markers and intervals, for measured values. A solid line joins them if there are at least six.
     Measured,
     /// A dashed line without markers, for computed values.
     Theory,

@@ -27,6 +27,15 @@ fn load_sample(name: &str) -> Figure {
 }
 
 #[test]
+fn a_few_measurements_are_not_joined_by_a_line() {
+    for (count, has_line) in [(2, false), (5, false), (6, true)] {
+        let svg = line_chart((1..=count).map(|x| Point::exact(f64::from(x), 1.0)).collect()).svg();
+        assert_eq!(svg.contains("class=\"line"), has_line, "{count} points");
+        assert!(svg.matches("class=\"solid").count() >= usize::try_from(count).unwrap());
+    }
+}
+
+#[test]
 fn a_report_survives_a_round_trip_through_json() {
     let mut report = report_with(load_sample("curves"));
     let round_trip = |report: &Report| serde_json::from_str::<Report>(&serde_json::to_string(report).unwrap()).unwrap();
