@@ -88,7 +88,7 @@ const UNLISTED: &[Contender] = &[
     Contender {
         name: "stubborn",
         title: "Multi-Paxos whose leader never steps down",
-        ..buggy(Bug::NeverStepsDown, 7, "incorrect on purpose: a leader stays even if no quorum responds")
+        ..buggy(Bug::NeverStepsDown, 7, "safe, but can stall: a leader stays even if no quorum responds")
     },
     Contender {
         name: "forgetful",

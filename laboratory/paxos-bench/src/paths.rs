@@ -116,7 +116,7 @@ pub const PATHS: &[(&str, Unit, &str)] = &[
     (
         "timing.election",
         Unit::Range,
-        "the range of the random election timeout. In a leaderless protocol, a node retries its unfinished proposals after this time",
+        "the range of the random election timeout. Basic and Fast Paxos start a new ballot for a slot that is still open after two such timeouts, and Egalitarian Paxos uses it to detect stalled commands",
     ),
     (
         "timing.retry",

@@ -86,8 +86,8 @@ impl Costs {
 pub struct Timing {
     /// The interval between a leader's heartbeats.
     pub heartbeat: Time,
-    /// The range from which each election timeout is picked at random. Leaderless logs use this timer too: when it
-    /// fires, a node retries its unfinished proposals.
+    /// The range from which each election timeout is picked at random. Basic and Fast Paxos use this timer too,
+    /// to start a new ballot for a slot that stays open.
     pub election: (Time, Time),
     /// The range of the random backoff before a CASPaxos proposer retries an unfinished change, or before Egalitarian
     /// Paxos retransmits a request.

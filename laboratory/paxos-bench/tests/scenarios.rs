@@ -47,6 +47,64 @@ const BOOK_FIGURES: &str = "rate-3 regions conflict egalitarian egalitarian-tail
                             partial zones-gone elections-randomness elections-length elections-randomness-paper \
                             elections-length-paper elections-wide-area quorums-paper quorums-busy quorums-crashes";
 
+/// The scenarios whose quick form has too few points or runs for the book's figures, each with its first panel,
+/// which those figures show.
+const FULL_PANELS: [(&str, &str); 4] =
+    [("conflict", ""), ("egalitarian", ""), ("slow", ""), ("crash", "leader crashes")];
+
+/// Draws a scenario's figures for one panel as `bench reproduce` does without `--quick`.
+fn full_figures(scenario: &'static Scenario, panel: &str) -> Vec<Figure> {
+    let (_, seeds) = scenario.seeds;
+    let is_full_scenario = true;
+    let mut results = Results::new(scenario.cells(Effort::Full), Backend::Simulator, seeds, is_full_scenario, "");
+
+    // The other panels aren't measured, but their settings are part of the fingerprint below each figure.
+    let other_panels = results.points.split_off(results.points.partition_point(|point| point.cell.panel == panel));
+    results.measure(0..seeds, &AtomicBool::new(false), &|| {});
+    results.try_without_limits(&AtomicBool::new(false));
+    assert!(!results.points.is_empty() && results.points.iter().all(|point| point.holds()), "{}", scenario.name);
+
+    results.points.extend(other_panels);
+    Experiment::new(scenario, results).shown.figures
+}
+
+/// Returns the warnings in a figure's text which say that its set-up, rather than a protocol, has decided a result.
+fn setup_warnings(figure: &str, text: &str) -> Vec<&'static str> {
+    let mut warnings = vec![
+        "by a benchmark setting",
+        "The result depends on",
+        "More conflicts than",
+        "Hardly any conflicts",
+        "for a new key",
+    ];
+
+    // This scenario is about overload, in which the queues keep growing.
+    if !figure.starts_with("rate-") {
+        warnings.extend(["No steady state", "Overloaded"]);
+    }
+
+    // This one is about proposers that pre-empt each other. Their backoff and their number are part of that effect.
+    if figure == "conflict" {
+        let is_only_backoff = !text.contains("pipeline=") && !text.contains("clients=");
+        warnings.retain(|warning| !warning.contains("depends on") && !(warning.contains("setting") && is_only_backoff));
+    }
+
+    warnings.retain(|warning| text.contains(warning));
+    warnings
+}
+
+#[test]
+fn no_figure_in_the_book_is_decided_by_its_setup() {
+    for name in BOOK_FIGURES.split(' ').chain(["connectivity"]) {
+        let svg = fs::read_to_string(book_path(&format!("figures/{name}.svg"))).expect("the figure");
+
+        // A long note is spread over several elements.
+        let texts = svg.split('<').filter_map(|element| Some(element.strip_prefix("text ")?.split_once('>')?.1));
+        let warnings = setup_warnings(name, &texts.collect::<Vec<_>>().join(" "));
+        assert!(warnings.is_empty(), "{name}: {warnings:?}. Fix its scenario");
+    }
+}
+
 /// The introduction to `expected.md`, the page that lists all the expected results.
 const PAGE_INTRODUCTION: &str = "\
 # Results by scenario
@@ -152,12 +210,23 @@ fn expected_results_hold_and_match_the_book() {
         let mut results = measure(scenario.cells(Effort::Quick), quick_seeds);
 
         // Trial runs without the benchmark's own limits add warnings to a figure, as they do in `bench reproduce`.
-        if scenario.figures().any(is_in_book) {
+        let full_panel = FULL_PANELS.into_iter().find(|(name, _)| *name == scenario.name);
+        if full_panel.is_none() && scenario.figures().any(is_in_book) {
             results.try_without_limits(&AtomicBool::new(false));
         }
 
         let (text, figures) = render_section(scenario, results.clone(), &mut failures);
         assert!(figures.iter().all(|figure| scenario.figures().any(|name| name == figure.name)), "{}", scenario.name);
+        for Figure { name, notes, .. } in figures.iter().filter(|_| scenario.name != "custom") {
+            let notes = notes.iter().filter(|note| !setup_warnings(name, note).is_empty());
+            failures.extend(notes.map(|note| format!("{name}: {note}")));
+        }
+
+        let figures = match full_panel {
+            Some((_, panel)) if runs_all_scenarios => full_figures(scenario, panel),
+            Some(_) => Vec::new(),
+            None => figures,
+        };
         for figure in figures.iter().filter(|figure| is_in_book(&figure.name)) {
             figures_checked += 1;
             check_book_file(&format!("figures/{}.svg", figure.name), &figure.svg(), &mut failures);

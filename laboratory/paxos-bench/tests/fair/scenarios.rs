@@ -60,8 +60,8 @@ fn row_shows_measured_conflicts_and_warns_if_they_contradict_its_label() {
 #[ignore = "long"]
 fn row_names_the_limit_that_determined_its_result() {
     for (scenario_name, protocol, changes, relaxed_limit) in [
-        ("rate", "multi", "rate=5000 network=10ms length=500ms", "pipeline=1024"),
-        ("rate", "raft", "rate=5000 network=10ms length=500ms", "pipeline=1024"),
+        ("rate", "multi", "pipeline=64 rate=5000 network=10ms length=500ms", "pipeline=1024"),
+        ("rate", "raft", "pipeline=64 rate=5000 network=10ms length=500ms", "pipeline=1024"),
         (
             "custom",
             "multi",
