@@ -85,8 +85,10 @@ fn setup_warnings(figure: &str, text: &str) -> Vec<&'static str> {
 
     // This one is about proposers that pre-empt each other. Their backoff and their number are part of that effect.
     if figure == "conflict" {
-        let is_only_backoff = !text.contains("pipeline=") && !text.contains("clients=");
-        warnings.retain(|warning| !warning.contains("depends on") && !(warning.contains("setting") && is_only_backoff));
+        warnings.retain(|warning| *warning != "The result depends on");
+        if !text.contains("pipeline=") && !text.contains("clients=") {
+            warnings.retain(|warning| *warning != "by a benchmark setting");
+        }
     }
 
     warnings.retain(|warning| text.contains(warning));
