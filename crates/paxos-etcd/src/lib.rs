@@ -19,6 +19,9 @@
 //! 6. `health.rs`, `endpoints.rs` and `metrics.rs` serve health probes and monitoring. `rejections.rs` reports when a
 //!    limit causes a client's call to be rejected.
 
+// `Cargo.toml` explains this dependency. The import keeps cargo from reporting it as unused.
+use tempfile as _;
+
 use std::process::ExitCode;
 
 use paxos_coordination::Member;

@@ -6,6 +6,10 @@
 #![forbid(unsafe_code)]
 #![allow(unreachable_pub, reason = "students write `pub`")]
 
+// An answer doesn't have to use these crates. The imports keep cargo from reporting them as unused.
+use paxos_small as _;
+use serde as _;
+
 #[path = "../../paxos-project/labs/13-project/solution.rs"]
 mod project;
 

@@ -21,6 +21,10 @@
 //! - It supports only the subset of Rust that the proved files use, and rejects everything else.
 //! - It can't grade exercises, because even a safe change can break an invariant.
 
+// `Cargo.toml` explains these dependencies. The imports keep cargo from reporting them as unused.
+use paxos_basic as _;
+use paxos_small as _;
+
 mod trusted;
 
 mod counterexample;

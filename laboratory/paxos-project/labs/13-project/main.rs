@@ -2,6 +2,12 @@
 
 #![forbid(unsafe_code)]
 
+// Your answer doesn't have to use these crates. The imports keep cargo from reporting them as unused.
+#[cfg(feature = "rules")]
+use paxos_labs as _;
+use paxos_small as _;
+use serde as _;
+
 #[path = "ANSWER"]
 mod answer;
 
