@@ -290,8 +290,9 @@ fn report_success(folder: &LabFolder, lab: &Lab, explored_states: usize) {
 /// Prints the mistake in one of labs 1 to 12, saves the run that shows it, and lists where to find help.
 fn report_failure(folder: &LabFolder, lab: &Lab, failure: &Failure) -> anyhow::Result<()> {
     say(format!("{}.{}", capitalise(&failure.mistake), failure.details).trim_end());
+    say("");
     if let Some([script, drawing]) = folder.save_failing_run(lab, failure)? {
-        say(format_args!("\nDrawing:       {}", drawing.display()));
+        say(format_args!("Drawing:       {}", drawing.display()));
         if !failure.student_script.is_empty() {
             say(format_args!("Step by step:  {} play {}", lab_command(), lab.name));
         }

@@ -25,7 +25,7 @@ pub(super) fn last_section(stderr: &str) -> &str {
 
 /// Appends `output` to a verdict's `details`, leaving out its middle if it is very long.
 pub(super) fn append(details: &mut String, output: &str) {
-    let mut lines: Vec<&str> = output.trim_end().lines().collect();
+    let mut lines = collapse_repetitions(output.trim_end());
     if lines.is_empty() {
         return;
     }
@@ -33,11 +33,25 @@ pub(super) fn append(details: &mut String, output: &str) {
     let omitted = FIRST_LINES..lines.len().saturating_sub(LAST_LINES);
     let note = format!("… {} lines omitted (print less to see them) …", omitted.len());
     if omitted.len() > 1 {
-        lines.splice(omitted, [note.as_str()]);
+        lines.splice(omitted, [note]);
     }
     *details = format!("{}\n\nWhat your code printed when this happened:\n{}\n", details.trim_end(), lines.join("\n"));
 }
 
+/// Returns the lines of `output`. A line that is repeated many times, as in an endless loop, appears only once.
+fn collapse_repetitions(output: &str) -> Vec<String> {
+    let mut lines = Vec::new();
+    for group in output.lines().collect::<Vec<_>>().chunk_by(PartialEq::eq) {
+        if group.len() > MAX_REPETITIONS {
+            lines.extend([group[0].to_owned(), format!("… the same line {} more times …", group.len() - 1)]);
+        } else {
+            lines.extend(group.iter().map(|line| (*line).to_owned()));
+        }
+    }
+    lines
+}
+
+const MAX_REPETITIONS: usize = 5;
 const FIRST_LINES: usize = 50;
 const LAST_LINES: usize = 100;
 // `paxos-labs` writes the same two characters.
