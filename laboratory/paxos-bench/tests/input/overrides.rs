@@ -100,7 +100,7 @@ fn faults_and_clients_adapt_to_the_changes() {
     assert_eq!(slow_faults.collect::<Vec<_>>(), [Fault::SlowDisk(1, 2), Fault::Slow(2, 50)], "the leader is slow");
     assert!(overridden_points("custom", &["multi"], "leader=5 nodes=3,5", None).is_err());
 
-    let wide_area = setting_for("slow", "network=regions", Some("0s crash 3\n100ms restart"));
+    let wide_area = setting_for("slow", "network=regions", Some("500ms crash 3\n600ms restart"));
     assert_eq!(
         wide_area.faults,
         [(wide_area.warm_up - 100 * MILLISECOND, Fault::Crash(3)), (wide_area.warm_up, Fault::Restart)]
