@@ -45,7 +45,7 @@ jobs:
       - run: cargo paxos demo
       - run: cargo test
   # Students have the latest Rust, and cargo repeats any warning before every command.
-  latest-rust:
+  latest-stable:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-latest
     timeout-minutes: 45
