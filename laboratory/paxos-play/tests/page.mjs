@@ -1149,10 +1149,11 @@ testPage("a student pauses, acts by hand, goes back, and shares the run", "", as
   await clickAtNode(page, "Restart: n1");
   await page.until(isAt(paused + 2));
   const story = await page.value(moments);
-  await page.value(
-    `[...document.querySelectorAll("#moments li")].find((it) => it.textContent.match(/n[23] becomes the leader in/)).querySelector("button").click()`,
-  );
-  await page.until(`document.querySelector("#moments li").textContent.match(/n[23] becomes the leader in/)`);
+  const election = `[...document.querySelectorAll("#moments li")].find((it) => it.textContent.match(/n[23] becomes the leader in/))`;
+  await page.value(`${election}.querySelector("button").click()`);
+  // The new leader may also propose in that step, so compare the times with which the moments start.
+  const timeOf = (/** @type {string} */ moment) => `${moment}.textContent.match(/[0-9.,]+ m?s/)[0]`;
+  await page.until(`${timeOf(`document.querySelector("#moments li")`)} === ${timeOf(election)}`);
   await page.until(`location.hash.startsWith("#${await position()}:")`);
   // The receiver of the link sees the rest of the run as it was, with the restart.
   await inPage(await page.value("location.href"), async (other) => {
