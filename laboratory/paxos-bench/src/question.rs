@@ -68,8 +68,7 @@ impl Question {
         }
 
         let all_cells = scenario.cells(Effort::Full);
-        let varied_fields =
-            differing_fields(&all_cells.iter().map(|cell| flatten_fields(&cell.setting)).collect::<Vec<_>>());
+        let varied_fields = fields_behind_names(&all_cells);
 
         let mut points = Vec::new();
         let mut names_are_stale = false;
@@ -243,6 +242,20 @@ impl Question {
         }
         validate(apply(changed, &|key| key.starts_with("slow-"))?)
     }
+}
+
+/// Returns the fields that a scenario varies, and that the names of its points may therefore describe. A timer that
+/// differs only between protocols doesn't count, because it is set to make them comparable.
+fn fields_behind_names(cells: &[Cell]) -> Vec<String> {
+    let settings: Vec<_> = cells.iter().map(|cell| flatten_fields(&cell.setting)).collect();
+    let varies_within_a_protocol = |field: &String| {
+        let values = || cells.iter().zip(&settings).map(|(cell, fields)| (cell.contender.name, fields.get(field)));
+        values().any(|(name, value)| values().any(|(other_name, other)| name == other_name && value != other))
+    };
+
+    let mut fields = differing_fields(&settings);
+    fields.retain(|field| !field.starts_with("timing.") || varies_within_a_protocol(field));
+    fields
 }
 
 /// Returns whether the user changed one of the fields that the scenario varies between its points.

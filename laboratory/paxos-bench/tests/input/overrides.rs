@@ -137,3 +137,9 @@ fn labels_invalidated_by_a_change_are_replaced() {
     let plotted = plotted_points("rate", &["multi"], "value=100");
     assert!(plotted.iter().all(|point| point.label == "3 nodes"), "other names stay");
 }
+
+#[test]
+fn overriding_a_timer_that_differs_only_between_protocols_keeps_the_names() {
+    let plotted = plotted_points("loss", &["fast"], "timing.election=80ms..80ms");
+    assert!(!plotted.is_empty() && plotted.iter().all(|point| point.series == "Fast Paxos, one proposer"));
+}
