@@ -45,8 +45,8 @@ use crate::{Ballot, Bytes, Phase, Slot, Vote};
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Entry<V> {
-    /// A no-op. Multi-Paxos and the leaderless log use it to fill gaps (*Paxos Made Simple*, §3), and a new Raft leader
-    /// starts its term with one.
+    /// A no-op. Multi-Paxos and the leaderless log use it to fill holes (*Paxos Made Simple*, §3), and a new Raft
+    /// leader starts its term with one.
     Noop,
     /// A command for the application.
     Command(V),

@@ -57,7 +57,7 @@ impl<V: Value> Observed for Replica<V> {
         request.read()
     }
 
-    /// A leader fills gaps with no-ops, so they can be chosen although no application has proposed them.
+    /// A leader fills holes with no-ops, so they can be chosen although no application has proposed them.
     fn unasked() -> Vec<Entry<V>> {
         vec![Entry::Noop]
     }

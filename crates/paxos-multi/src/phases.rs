@@ -76,7 +76,7 @@ impl<V: Value> Replica<V> {
 
     /// Once a quorum has promised, the proposer leads and finishes the work of earlier leaders (§3). For each open
     /// slot, it sends `Accept` with the value from the highest reported ballot, because that value may already be
-    /// chosen. It fills the gaps between these slots with no-ops.
+    /// chosen. It fills the holes between these slots with no-ops.
     pub(crate) fn on_promise(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
         let Message::Promise { ballot, from: page_start, until, chosen, .. } = message else { return };
         if self.proposer.opened() == Some(ballot) {

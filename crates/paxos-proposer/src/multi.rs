@@ -5,7 +5,7 @@
 //! - An acceptor's reply may be split into several messages, called *pages*. It counts only once all of them have
 //!   arrived.
 //! - Once elected, the proposer *stays* elected. It first re-proposes every value that may already be chosen, filling
-//!   the gaps between them with no-ops. It then proposes new commands without asking for promises again (*Paxos Made
+//!   the holes between them with no-ops. It then proposes new commands without asking for promises again (*Paxos Made
 //!   Simple*, §3).
 //! - It pipelines its proposals, working on as many slots concurrently as its *window* allows.
 //!

@@ -1,7 +1,7 @@
 //! Multi-Paxos in one file: a small replicated log, written to be read.
 //!
 //! `replica.rs` implements all the rules for a replicated log from Lamport's *Paxos Made Simple* (2001), §3: a single
-//! promise covers all slots, a new leader takes over the open slots and fills any gaps with no-ops, and values are
+//! promise covers all slots, a new leader takes over the open slots and fills any holes with no-ops, and values are
 //! delivered in order. Each rule is one function. Three layers add what most applications need, and the log doesn't
 //! depend on any of them:
 //!

@@ -174,7 +174,7 @@ impl<V: Value> Replica<V> {
 
         match highest {
             Some(vote) => Some(vote.value.clone()), // this value may already be chosen (§2.2, P2c)
-            None if has_later_vote => Some(Entry::Noop), // a gap would block delivery of later slots (§3)
+            None if has_later_vote => Some(Entry::Noop), // a hole would block delivery of later slots (§3)
             None => None,
         }
     }

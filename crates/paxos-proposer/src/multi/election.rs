@@ -111,7 +111,7 @@ impl<V: Value> Election<V> {
     /// Returns the values that must be re-proposed, and the first slot that needs a proposal.
     ///
     /// Each slot gets "the value of the highest-numbered proposal among the responses" (*Paxos Made Simple*, §2.2). The
-    /// leader fills any gaps between these slots with no-ops. A slot that an acceptor in `quorum` knows to be chosen
+    /// leader fills any holes between these slots with no-ops. A slot that an acceptor in `quorum` knows to be chosen
     /// doesn't need a proposal, because the leader will learn its value from that acceptor.
     ///
     /// ```text

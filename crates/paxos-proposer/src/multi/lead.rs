@@ -112,7 +112,7 @@ impl<V: Value> Lead<V> {
     }
 
     /// Re-proposes the values that may already be chosen, as far as the window allows. Slots without a reported vote
-    /// are filled with no-ops (*Paxos Made Simple*, §3), because a gap would block the delivery of all later values.
+    /// are filled with no-ops (*Paxos Made Simple*, §3), because a hole would block the delivery of all later values.
     fn recover(&mut self, terms: &Terms, out: &mut Effects<V>) {
         while self.next < self.serves_from && self.free_slots(terms) > 0 {
             let is_reported = self.recovered.first().is_some_and(|(slot, _)| slot == self.next);
