@@ -73,10 +73,10 @@ pub static WRONG: &[Wrong] = wrong_versions! {
         "last", "it takes the vote that was reported last": takeover_wrong::last;
     }
     9 deliver {
-        "hole", "it executes past a hole": deliver::on_mark, deliver_starter::next_command;
+        "hole", "it executes past an unlearned slot": deliver::on_mark, deliver_starter::next_command;
         "old-vote", "it trusts a vote from a different ballot": deliver_wrong::old_vote, deliver::next_command;
         "mark", "it treats `chosen below` as inclusive": deliver_wrong::mark, deliver::next_command;
-        "no-op", "it treats a no-op as a hole": deliver::on_mark, deliver_wrong::no_op;
+        "no-op", "it treats a no-op as an unlearned slot": deliver::on_mark, deliver_wrong::no_op;
         "no-fetch", "it never fetches missing values": deliver_wrong::no_fetch, deliver::next_command;
     }
     10 once {

@@ -4,8 +4,8 @@
 //! a vote in the leader's ballot must be for the value whose votes it counted. A vote in an earlier ballot may have
 //! lost, so the follower fetches the value, as it does when it has no vote.
 //!
-//! A node must wait at a hole, because other nodes may execute a command there. A no-op is not a hole, so the node
-//! skips it.
+//! A node must wait at a slot that it hasn't learned, because other nodes may execute a command there. If it has
+//! learned that the slot holds a no-op, it skips the slot.
 
 use paxos_lab_log::deliver::{Ballot, Command, Entry, Log, Slot};
 

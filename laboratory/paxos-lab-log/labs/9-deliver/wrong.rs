@@ -22,7 +22,7 @@ pub fn no_fetch(log: &mut Log, leader: Ballot, below: Slot) -> Vec<Slot> {
     Vec::new()
 }
 
-/// Waits at a no-op as if it were a hole.
+/// Waits at a no-op as if the slot hadn't been learned.
 pub fn no_op(log: &mut Log) -> Option<(Slot, Command)> {
     if log.chosen().get(&log.next) == Some(&Entry::Noop) { None } else { deliver::next_command(log) }
 }

@@ -29,7 +29,7 @@ pub(super) const LAB: Lab = Lab {
 };
 
 /// Returns two scripts. In the first, n2 must learn `count` slots from a single mark and n3 must fetch them. In the
-/// second, n1 learns them while an earlier slot is still a hole.
+/// second, n1 learns them while an earlier slot is still unlearned.
 fn long_scripts(count: usize) -> Vec<String> {
     let choose_slot =
         |slot| format!("request n1 propose y\ndeliver n1 n2 Accept b1.1 s{0}\ndeliver n2 n1 Accepted\n", slot + 1);
@@ -100,7 +100,7 @@ fn check_fetched_slots(log: &Log, below: Slot, slots_to_fetch: &[Slot]) -> Findi
     Some((Stall, text))
 }
 
-/// Returns the first slot, starting at `from`, that is a hole or contains a command.
+/// Returns the first slot, starting at `from`, that is unlearned or contains a command.
 fn skip_no_ops(from: Slot, log: &Log) -> Slot {
     from.and_later().find(|slot| log.chosen().get(slot) != Some(&Entry::Noop)).unwrap_or(from)
 }
