@@ -66,11 +66,6 @@ pub fn next_step(options: &Options, disk: &DiskState, results: &StepResults) -> 
         return if is_expected_data_missing { Step::Refuse(Refusal::DataExpected) } else { Step::Restore };
     }
 
-    // A new log would hide the backup's data, and would also keep the restore from being repeated.
-    if disk.has_unfinished_restore && disk.log == LogState::Absent {
-        return Step::Refuse(Refusal::UnfinishedRestore);
-    }
-
     // The initial members are part of a node's identity, but `--peers` may list the current members instead.
     let must_verify_members = options.has_leader && disk.members.is_none();
     match &disk.log {

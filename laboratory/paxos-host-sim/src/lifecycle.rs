@@ -115,7 +115,6 @@ impl<'a> Incarnation<'a> {
             members: stored_members,
             disagreement: None,
             second_cluster: disk.second_cluster_marker.clone(),
-            has_unfinished_restore: false,
         };
 
         Ok(Self {

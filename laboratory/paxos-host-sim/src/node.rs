@@ -264,7 +264,6 @@ impl fmt::Display for ExitReason {
                 Refusal::Disagreement(_) => "an earlier run found that the nodes disagree",
                 Refusal::SecondCluster(_) => "it created a cluster on its own, but a peer knows of its earlier data",
                 Refusal::DataExpected => "it was started with --expect-data but has no log",
-                Refusal::UnfinishedRestore => "a restore into its directory didn't finish",
                 Refusal::NoData => "it has no data and isn't known to be new, and its protocol can't recover it",
                 Refusal::NotNew(_) => "it ran as a new node, but a peer knows of its earlier data",
                 Refusal::LostVoter(_) => "it is a voter that has lost its data, and its protocol can't recover it",

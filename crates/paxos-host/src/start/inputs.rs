@@ -92,8 +92,6 @@ pub struct DiskState {
     pub disagreement: Option<String>,
     /// The text of the marker file written for [`NextAction::MarkSecondCluster`](super::NextAction::MarkSecondCluster).
     pub second_cluster: Option<String>,
-    /// Whether the directory contains [`RESTORE_DIRECTORY`](super::RESTORE_DIRECTORY).
-    pub has_unfinished_restore: bool,
 }
 
 /// What a node can tell about its log without opening it.

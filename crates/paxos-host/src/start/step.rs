@@ -113,8 +113,6 @@ pub enum Refusal {
     SecondCluster(String),
     /// The node was started with `--expect-data` but has no log.
     DataExpected,
-    /// A restore into the data directory stopped before the log was in place.
-    UnfinishedRestore,
     /// The node has no data and isn't known to be new, and its protocol can't recover it.
     NoData,
     /// The node ran as a new member, but a peer remembers its earlier data, and its protocol can't recover it. The

@@ -134,12 +134,6 @@ fn open_data(mode: Beginning, files: Files) -> OpenedData {
 
 const N3: NodeId = NodeId(3);
 const ROLES: [Role; 7] = [Founder, Voter, MovedVoter, OutgoingVoter, Learner, Removed, NonMember];
-const EMPTY_DISK: DiskState = DiskState {
-    is_empty: true,
-    log: LogState::Absent,
-    members: None,
-    disagreement: None,
-    second_cluster: None,
-    has_unfinished_restore: false,
-};
+const EMPTY_DISK: DiskState =
+    DiskState { is_empty: true, log: LogState::Absent, members: None, disagreement: None, second_cluster: None };
 const NO_FILES: Files = Files { records: Records::None, has_mark: false, known: KnownFile::Absent };

@@ -1,6 +1,6 @@
 //! Gathers the inputs for the startup decisions in [`paxos_host::start`] from a node's settings and data directory.
 
-use paxos_host::start::{DiskState, LogState, Options, RESTORE_DIRECTORY};
+use paxos_host::start::{DiskState, Intent, LogState, Options, RESTORE_DIRECTORY};
 use paxos_node::Identity;
 
 use crate::{
@@ -40,6 +40,21 @@ pub(super) fn inspect_disk(settings: &Settings) -> Result<DiskState, NodeError> 
         members: settings.members_file.as_ref().map(MembersFile::stored_members),
         disagreement: markers::read(data_dir, markers::DISAGREEMENT_FILE)?,
         second_cluster: markers::read(data_dir, markers::SECOND_CLUSTER_FILE)?,
-        has_unfinished_restore: data_dir.join(RESTORE_DIRECTORY).exists(),
     })
+}
+
+/// Fails if a restore stopped before its log was in place, unless the node is about to repeat it. A new log would hide
+/// the backup's data, and would also keep the restore from being repeated.
+pub(super) fn check_no_unfinished_restore(settings: &Settings, disk: &DiskState) -> Result<(), NodeError> {
+    let is_unfinished = disk.log == LogState::Absent && settings.data_dir.join(RESTORE_DIRECTORY).exists();
+    if !is_unfinished || settings.config.intent() == Intent::FromBackup {
+        return Ok(());
+    }
+
+    Err(NodeError::DamagedData(format!(
+        "cannot start {}, because a restore into {} didn't finish\n\
+         help: run the restore again, or empty the directory to abandon the restore",
+        settings.id,
+        settings.data_dir.display()
+    )))
 }

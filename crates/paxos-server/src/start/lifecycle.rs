@@ -91,6 +91,8 @@ impl Lifecycle {
     fn new(host: Host) -> Result<Self, NodeError> {
         let options = facts::start_options(&host.settings);
         let disk = facts::inspect_disk(&host.settings)?;
+        facts::check_no_unfinished_restore(&host.settings, &disk)?;
+
         Ok(Self {
             host,
             options,

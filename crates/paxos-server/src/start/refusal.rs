@@ -45,11 +45,6 @@ pub(super) fn refusal_error(host: &Host, refusal: Refusal) -> NodeError {
                 data_dir.display()
             ))
         }),
-        Refusal::UnfinishedRestore => NodeError::DamagedData(format!(
-            "cannot start {id}, because a restore into {} didn't finish\n\
-             help: run the restore again, or empty the directory to abandon the restore",
-            data_dir.display()
-        )),
         Refusal::NoData => LostData(advice_for(settings, None).no_data_message(/* may_be_new */ true)),
         Refusal::NotNew(reason) => LostData(advice_for(settings, None).not_new_message(&reason)),
         Refusal::LostVoter(configuration) => {

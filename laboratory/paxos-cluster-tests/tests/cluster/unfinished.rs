@@ -1,10 +1,10 @@
 //! Tests that an unfinished creation or restore never costs data.
 
-use std::fs;
+use std::{fs, process::Stdio};
 
 use crate::{
     local::Local,
-    support::{EXIT_FAILURE, assert_exit, paxos, succeeds, succeeds_with_retries},
+    support::{EXIT_FAILURE, Guard, assert_exit, paxos, succeeds, succeeds_with_retries},
 };
 
 const CREATING_MARKER: &str =
@@ -52,11 +52,19 @@ fn a_cluster_marked_as_unfinished_is_replaced_only_if_it_has_never_run() {
 fn a_node_does_not_start_on_an_interrupted_restore() {
     let cluster = cluster_with_backup("multi");
     let options = "--data new --id 1 --peers 1=127.0.0.1:0 --name second";
-    fs::create_dir_all(cluster.path().join("new/unfinished-restore")).unwrap();
+    let staging = cluster.path().join("new/unfinished-restore");
+    fs::create_dir_all(&staging).unwrap();
 
-    for command in ["node", "node --new-cluster"] {
+    for command in ["node", "node --new-cluster", "node --join"] {
         let mut node = paxos(&format!("{command} {options} --stop-with-stdin"));
         assert_exit(node.current_dir(cluster.path()), EXIT_FAILURE, &["run the restore again"]);
     }
     succeeds(paxos(&format!("restore saved {options}")).current_dir(cluster.path()));
+
+    // Once the log is in place, a leftover staging directory is harmless.
+    fs::create_dir(&staging).unwrap();
+    let mut node = paxos(&format!("node {options} --stop-with-stdin"));
+    let node = Guard::spawn(node.current_dir(cluster.path()).stdin(Stdio::piped()));
+    while !node.line().expect("the node starts").contains("ready") {}
+    assert!(!staging.exists());
 }

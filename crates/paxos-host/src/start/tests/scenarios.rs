@@ -120,17 +120,6 @@ fn node_with_data_resumes_unless_its_own_files_forbid_it() {
     );
 }
 
-#[test]
-fn an_unfinished_restore_prevents_a_start_until_its_log_is_in_place() {
-    let without_log = DiskState { has_unfinished_restore: true, is_empty: false, ..EMPTY_DISK };
-    for intent in [Member, NewCluster, Join] {
-        assert_start(raft(intent), without_log.clone(), &[], "Refuse(UnfinishedRestore");
-    }
-
-    let with_log = DiskState { has_unfinished_restore: true, ..disk_with_log(majority_of(3)) };
-    assert_start(raft(Member), with_log, &[], "Resume");
-}
-
 /// Asserts that the `Debug` output of the final startup step begins with `expected`.
 #[track_caller]
 fn assert_start(options: Options, disk: DiskState, peers: &[PeerStatus], expected: &str) {
