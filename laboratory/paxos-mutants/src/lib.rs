@@ -49,7 +49,7 @@
 //! | 14 delayed promises for an older ballot are counted | M5; L2 in a log |
 //! | 15 the first page of a promise counts as the whole promise | L3 |
 //! | 16 a node discards votes without saying so in its promises | M21 |
-//! | 17 a new leader proposes new commands in holes in the log | L4 |
+//! | 17 a new leader proposes new commands in gaps in the log | L4 |
 //! | 18 a node applies a command even though an earlier slot is missing | M14 |
 //! | 19 a write is acknowledged as soon as its `Accept` is sent | S1 |
 //! | 20 a leader serves reads without consulting a quorum, or a new leader serves them immediately | M16, M15 |
