@@ -17,12 +17,13 @@ pub(crate) type Clock = fn() -> Duration;
 pub(crate) type Sampler = Box<dyn Fn(Clock) -> f64>;
 
 /// The table's clock, and the name of what it measures.
-#[cfg(any(target_os = "linux", target_os = "macos"))]
-pub(crate) const TABLE_CLOCK: (Clock, &str) = (thread_cpu_time, "CPU time");
+pub(crate) static TABLE_CLOCK: LazyLock<(Clock, &str)> = LazyLock::new(|| choose_clock(thread_cpu_time));
 
-/// Windows updates a thread's CPU time only at each scheduler tick, which is longer than most samples.
-#[cfg(not(any(target_os = "linux", target_os = "macos")))]
-pub(crate) const TABLE_CLOCK: (Clock, &str) = (elapsed_time, "elapsed time (for lack of a precise CPU clock)");
+/// The coarsest step that a clock may have, which is a small fraction of a sample.
+const MAX_CLOCK_STEP: Duration = Duration::from_micros(20);
+
+/// How many times [`choose_clock`] tries to see the clock take a small step.
+const CLOCK_PROBES: usize = 10_000;
 
 /// The number of samples of each variant.
 pub(crate) const ROUNDS: usize = 101;
@@ -30,7 +31,7 @@ pub(crate) const ROUNDS: usize = 101;
 /// Returns each variant's nanoseconds per operation. This is its median ratio to the variant at index `reference`,
 /// multiplied by that variant's median time.
 pub(crate) fn measure_in_rotation(samplers: &[Sampler], reference: usize) -> Vec<f64> {
-    let (clock, _) = TABLE_CLOCK;
+    let (clock, _) = *TABLE_CLOCK;
 
     let mut rounds = Vec::new();
     for round in 0..ROUNDS {
@@ -51,6 +52,22 @@ pub(crate) fn measure_in_rotation(samplers: &[Sampler], reference: usize) -> Vec
     (0..samplers.len()).map(|variant| ratio(variant) * reference_time).collect()
 }
 
+/// Returns `cpu_clock` if it is precise enough to time a sample, and otherwise the clock for elapsed time.
+///
+/// This has to watch the clock, because gVisor reports a resolution of 1 ns but counts CPU time in steps of 10 ms.
+pub(crate) fn choose_clock(cpu_clock: Clock) -> (Clock, &'static str) {
+    let mut previous = cpu_clock();
+    for _ in 0..CLOCK_PROBES {
+        let now = cpu_clock();
+        if now > previous && now - previous <= MAX_CLOCK_STEP {
+            return (cpu_clock, "CPU time");
+        }
+        previous = now;
+    }
+
+    (elapsed_time, "elapsed time (for lack of a precise CPU clock)")
+}
+
 /// The clock for criterion's rows.
 pub(crate) fn elapsed_time() -> Duration {
     static START: LazyLock<Instant> = LazyLock::new(Instant::now);
@@ -60,6 +77,13 @@ pub(crate) fn elapsed_time() -> Duration {
 #[cfg(any(target_os = "linux", target_os = "macos"))]
 fn thread_cpu_time() -> Duration {
     nix::time::ClockId::CLOCK_THREAD_CPUTIME_ID.now().expect("a thread can read its own CPU time").into()
+}
+
+/// Never advances, so that the table uses elapsed time. Windows updates a thread's CPU time only at each scheduler
+/// tick, which is longer than most samples.
+#[cfg(not(any(target_os = "linux", target_os = "macos")))]
+fn thread_cpu_time() -> Duration {
+    Duration::ZERO
 }
 
 fn median(values: impl Iterator<Item = f64>) -> f64 {

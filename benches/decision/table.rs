@@ -26,7 +26,7 @@ pub(crate) fn print(comparisons: &[Comparison], results_dir: &Path) {
         return;
     }
 
-    let (_, measured) = TABLE_CLOCK;
+    let (_, measured) = *TABLE_CLOCK;
     println!("Total {measured} of all nodes, and its ratio to Multi-Paxos (`{BASELINE}`). Lower is better.\n");
     print_rows(&comparisons);
     println!();

@@ -29,6 +29,7 @@ fn main() {
     control_row_shows_the_noise(results_dir.path());
     a_machine_that_slows_down_does_not_change_the_ratios();
     waiting_does_not_count_as_cpu_time();
+    a_coarse_cpu_clock_is_not_used();
     table_is_last_output_of_cargo_bench();
 }
 
@@ -105,11 +106,24 @@ fn a_machine_that_slows_down_does_not_change_the_ratios() {
 
 fn waiting_does_not_count_as_cpu_time() {
     let pause = Duration::from_millis(200);
-    for (clock, measured) in [sampling::TABLE_CLOCK, (sampling::elapsed_time, "elapsed time")] {
+    for (clock, measured) in [*sampling::TABLE_CLOCK, (sampling::elapsed_time, "elapsed time")] {
         let start = clock();
         thread::sleep(pause);
         assert_eq!(clock() - start < pause, measured == "CPU time", "{measured}");
     }
+}
+
+fn a_coarse_cpu_clock_is_not_used() {
+    /// A clock that takes 300 ns to read, and is rounded down to a multiple of `STEP` nanoseconds.
+    fn clock<const STEP: u64>() -> Duration {
+        thread_local!(static NOW: Cell<u64> = const { Cell::new(0) });
+        NOW.set(NOW.get() + 300);
+        Duration::from_nanos(NOW.get() / STEP * STEP)
+    }
+
+    let is_used = |cpu_clock| matches!(sampling::choose_clock(cpu_clock), (_, "CPU time"));
+    assert!(is_used(clock::<1>) && is_used(clock::<1_000>));
+    assert!(!is_used(clock::<1_000_000>) && !is_used(clock::<10_000_000>));
 }
 
 /// Checks that `decision` sorts last, because cargo runs a package's benchmarks in alphabetical order.
