@@ -7,12 +7,14 @@
 
 mod names;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
 use self::names::{OverriddenPoint, differing_fields, name_by_settings};
-use crate::{Cell, Effort, Flaw, Scenario, Setting, change::key_of, leader::BEST_LEADER, window::ExplicitSettings};
+use crate::{
+    Cell, Effort, Flaw, Scenario, Setting, Time, change::key_of, leader::BEST_LEADER, window::ExplicitSettings,
+};
 
 /// A user's overrides to a scenario.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -69,12 +71,13 @@ impl Question {
 
         let all_cells = scenario.cells(Effort::Full);
         let varied_fields = fields_behind_names(&all_cells);
+        let scaling = TimerScaling::of(&all_cells, &varied_fields);
 
         let mut points = Vec::new();
         let mut names_are_stale = false;
         for combination in self.combinations() {
             for cell in &cells {
-                let mut overridden = self.apply_combination(&cell.setting, &combination, &varied_fields)?;
+                let mut overridden = self.apply_combination(&cell.setting, &combination, scaling)?;
                 // The best location depends on the protocol's quorums.
                 if combination.iter().any(|change| change.eq_ignore_ascii_case(&format!("leader={BEST_LEADER}"))) {
                     overridden.leader = overridden.best_leader(cell.contender);
@@ -87,7 +90,7 @@ impl Question {
 
             // Check all the scenario's points, even those that aren't being measured.
             for Cell { setting, .. } in &all_cells {
-                let overridden = self.apply_combination(setting, &combination, &varied_fields)?;
+                let overridden = self.apply_combination(setting, &combination, scaling)?;
                 names_are_stale |= changes_varied_field(setting, &overridden, &varied_fields);
             }
         }
@@ -159,8 +162,7 @@ impl Question {
         combinations
     }
 
-    /// Applies one combination of values to `original`. `varied_fields` are the fields that differ between the
-    /// scenario's points.
+    /// Applies one combination of values to `original`.
     ///
     /// The order matters, because one override mustn't undo another: a network places the nodes and clients in its
     /// regions, the timeouts are derived from the network and the disks, and a schedule replaces all earlier faults.
@@ -168,7 +170,7 @@ impl Question {
         &self,
         original: &Setting,
         combination: &[String],
-        varied_fields: &[String],
+        scaling: TimerScaling,
     ) -> Result<Setting, String> {
         let apply = |setting: Setting, is_selected: &dyn Fn(&str) -> bool| {
             let mut changes = combination.iter().filter(|change| is_selected(key_of(change)));
@@ -213,8 +215,16 @@ impl Question {
 
         // Apply the remaining settings, then derive the timeouts from them, and finally apply any explicit timeouts.
         changed = apply(changed, &|key| key != "nodes" && !key.starts_with("network") && !is_applied_last(key))?;
-        if !varied_fields.iter().any(|field| field == "timing.election") {
-            changed.timing = changed.scaled_timing(original);
+        let mut scenario_heartbeat = original.timing.heartbeat;
+        match scaling {
+            TimerScaling::Never => {}
+            TimerScaling::ToWideArea => changed.timing = changed.scaled_timing(original),
+            TimerScaling::InProportion { shortest_election } => {
+                changed.timing = changed.timing.multiplied_by(changed.timeout_factor(original, shortest_election));
+                if !self.is_overridden("timing.election") {
+                    scenario_heartbeat = changed.timing.heartbeat;
+                }
+            }
         }
         if changed.client_timeout_for_bandwidth() > original.client_timeout_for_bandwidth() {
             changed.timing.patience = changed.timing.patience.max(changed.client_timeout_for_bandwidth());
@@ -223,7 +233,7 @@ impl Question {
         changed = apply(changed, &|key| key.starts_with("timing"))?;
         if !self.is_overridden("timing.heartbeat") && !self.is_overridden("timing") {
             let (min_election, _) = changed.timing.election;
-            let max_heartbeat = original.timing.heartbeat.max(min_election / 5);
+            let max_heartbeat = scenario_heartbeat.max(min_election / 5);
             changed.timing.heartbeat = changed.timing.heartbeat.min(max_heartbeat);
         }
 
@@ -241,6 +251,32 @@ impl Question {
             }
         }
         validate(apply(changed, &|key| key.starts_with("slow-"))?)
+    }
+}
+
+/// How a scenario's timers grow when the user slows down its network or its disks.
+#[derive(Clone, Copy)]
+enum TimerScaling {
+    /// The scenario studies the election timeout, so its timers stay as they are.
+    Never,
+    /// All protocols have the same election timeout, so they switch to the wide-area timers together.
+    ToWideArea,
+    /// The protocols have different election timeouts, so that they retry equally often. Only a common factor
+    /// preserves that, and it must be large enough for the shortest timeout.
+    InProportion { shortest_election: Time },
+}
+
+impl TimerScaling {
+    fn of(cells: &[Cell], varied_fields: &[String]) -> Self {
+        if varied_fields.iter().any(|field| field == "timing.election") {
+            return Self::Never;
+        }
+
+        let timeouts: BTreeSet<_> = cells.iter().map(|cell| cell.setting.timing.election).collect();
+        match timeouts.first() {
+            Some(&(shortest_election, _)) if timeouts.len() > 1 => Self::InProportion { shortest_election },
+            _ => Self::ToWideArea,
+        }
     }
 }
 

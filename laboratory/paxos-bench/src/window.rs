@@ -28,32 +28,27 @@ impl Setting {
     /// `original`, or a multiple of [`Timing::WAN`]. If the election timeout were shorter than an election's messages
     /// and syncs, each election would be interrupted by the next.
     pub(crate) fn scaled_timing(&self, original: &Self) -> Timing {
-        // Ignore delays that are injected as faults, because the run must show their effect under the normal timeouts.
-        let max_delay = |setting: &Self| {
-            setting.worst_delay().saturating_add(setting.links.iter().map(Flaw::delay).max().unwrap_or(0))
-        };
-        // An election timeout must cover `delay_count` message delays, or four syncs if they take longer.
-        let required_timeout = |setting: &Self, delay_count| {
-            let (_, max_sync) = setting.costs.sync;
-            max_delay(setting).saturating_mul(delay_count).max(max_sync.saturating_mul(4))
-        };
-
         let (min_election_timeout, _) = self.timing.election;
-        if required_timeout(self, 10) <= min_election_timeout.max(required_timeout(original, 10)) {
+        if self.timeout_factor(original, min_election_timeout) == 1 {
             return self.timing;
         }
 
-        let Timing { heartbeat, election, retry, patience: client_timeout } = Timing::WAN;
-        let (min_wan_timeout, _) = election;
-        let factor = required_timeout(self, 8).div_ceil(min_wan_timeout).max(1);
-        let scale = |time: Time| time.saturating_mul(factor);
-        let scale_range = |(min, max)| (scale(min), scale(max));
-        Timing {
-            heartbeat: scale(heartbeat),
-            election: scale_range(election),
-            retry: scale_range(retry),
-            patience: scale(client_timeout),
-        }
+        let (min_wan_timeout, _) = Timing::WAN.election;
+        Timing::WAN.multiplied_by(self.required_timeout(8).div_ceil(min_wan_timeout).max(1))
+    }
+
+    /// Returns the factor by which an election timeout that was chosen for `original` must grow to suit this setting.
+    pub(crate) fn timeout_factor(&self, original: &Self, election_timeout: Time) -> u64 {
+        let covered = election_timeout.max(original.required_timeout(10)).max(1);
+        self.required_timeout(10).div_ceil(covered).max(1)
+    }
+
+    /// Returns an election timeout that covers `delay_count` message delays, or four syncs if they take longer.
+    fn required_timeout(&self, delay_count: u64) -> Time {
+        // Ignore delays that are injected as faults, because the run must show their effect under the normal timeouts.
+        let max_delay = self.worst_delay().saturating_add(self.links.iter().map(Flaw::delay).max().unwrap_or(0));
+        let (_, max_sync) = self.costs.sync;
+        max_delay.saturating_mul(delay_count).max(max_sync.saturating_mul(4))
     }
 
     /// Returns the client timeout that the bandwidth requires, up to ten minutes: eight times as long as one link takes
@@ -347,6 +342,20 @@ impl Setting {
     /// Whether the run ends after a fixed number of operations.
     pub(crate) const fn is_counted(&self) -> bool {
         matches!(self.workload.arrivals, Arrivals::Counted(_))
+    }
+}
+
+impl Timing {
+    /// Lengthens every timer by the same factor.
+    pub(crate) fn multiplied_by(self, factor: u64) -> Self {
+        let scale = |time: Time| time.saturating_mul(factor);
+        let scale_range = |(min, max)| (scale(min), scale(max));
+        Self {
+            heartbeat: scale(self.heartbeat),
+            election: scale_range(self.election),
+            retry: scale_range(self.retry),
+            patience: scale(self.patience),
+        }
     }
 }
 

@@ -3,7 +3,7 @@
 //!
 //! `timing.patience` is the clients' timeout, and `timing.retry` is a proposer's backoff.
 
-use crate::{FROM_DUE_TIME, run_first_point, run_with_trials};
+use crate::{FROM_DUE_TIME, run_first_point, run_with_trials, scenario_points};
 
 const LEADER_POWER_OFF: &str = r#"network=50ms rate=20 faults=[["200ms","power-off-leader"]]"#;
 
@@ -64,4 +64,19 @@ fn fast_regions_do_not_hide_one_that_is_still_warming_up() {
 
     let cold_table = table_with("workload.keys=100 length=6s");
     assert!(cold_table.contains("needed phase 1 for a new key"), "{cold_table}");
+}
+
+/// In `loss`, a leader retries on its heartbeat, CASPaxos on its backoff, and Fast Paxos on its election timer.
+#[test]
+fn equal_retry_timers_stay_equal_in_a_slower_cluster() {
+    for change in ["network=10ms", "network=25ms", "network=regions", "disk=40ms", "delay=1-3:50ms"] {
+        let [multi, cas, fast] = ["multi", "cas", "fast"].map(|protocol| scenario_points("loss", protocol, change));
+
+        for (index, cell) in multi.iter().enumerate() {
+            let timer = cell.setting.timing.heartbeat;
+            assert_eq!(cas[index].setting.timing.retry, (timer, timer), "{change}");
+            assert_eq!(fast[index].setting.timing.election, (timer, timer), "{change}");
+            assert!(timer > 2 * cell.setting.network.longest(), "{change}: it must outlast a round trip");
+        }
+    }
 }
