@@ -174,6 +174,12 @@ pub trait System {
     fn is_measurement(&self) -> bool {
         false
     }
+
+    /// Whether the history keeps every requested value, without which [`Invariant::Validity`] can't hold. The time
+    /// that this takes is quadratic in the number of requests, so turn it off in long runs that skip that invariant.
+    fn keeps_requested_values(&self) -> bool {
+        true
+    }
 }
 
 /// The limits on the length of a run.

@@ -50,6 +50,8 @@ pub struct History<V> {
     /// Whether a promise applies to only one slot: see
     /// [`Observed::PROMISES_EACH_SLOT`](paxos_messages::Observed::PROMISES_EACH_SLOT).
     pub(crate) promises_each_slot: bool,
+    /// Whether requests add to `valid_values`: see [`crate::timed::System::keeps_requested_values`].
+    pub(crate) keeps_requested_values: bool,
 }
 
 /// An acceptor's promise not to vote in any ballot lower than `ballot`.
@@ -87,6 +89,7 @@ impl<V> Hash for History<V> {
             nodes_with_lost_disk,
             gives_up_votes: _,
             promises_each_slot: _,
+            keeps_requested_values: _,
         } = self;
 
         let violators = |invariant: Invariant| violators[invariant as usize];
@@ -117,6 +120,7 @@ impl<V: Value> History<V> {
             nodes_with_lost_disk: NodeSet::EMPTY,
             gives_up_votes: false,
             promises_each_slot: false,
+            keeps_requested_values: true,
         };
 
         for value in always_valid {

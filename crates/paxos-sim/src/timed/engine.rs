@@ -176,6 +176,7 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
             violation: None,
         };
 
+        engine.world.history_mut().keeps_requested_values = system.keeps_requested_values();
         engine.start_nodes();
         engine
     }

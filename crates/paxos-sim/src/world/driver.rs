@@ -21,7 +21,7 @@ use crate::{
 impl<P: Observed + Clone + Hash> World<P> {
     /// Returns the history for modification. Copies it first if another world shares it.
     #[inline(never)]
-    pub(super) fn history_mut(&mut self) -> &mut History<P::Decree> {
+    pub(crate) fn history_mut(&mut self) -> &mut History<P::Decree> {
         Arc::make_mut(&mut self.history)
     }
 
@@ -40,7 +40,9 @@ impl<P: Observed + Clone + Hash> World<P> {
     /// Reports a request to `watch`, and adds the value that it proposes or the read that it starts to the history.
     pub(super) fn record_request(&mut self, id: NodeId, request: &P::Request, watch: &mut dyn Watch<P>) {
         watch.see(Happening::Asked(id, request));
-        if let Some(value) = P::wanted(request) {
+        if self.history.keeps_requested_values
+            && let Some(value) = P::wanted(request)
+        {
             self.history_mut().add_valid_value(value);
         }
         if let Some(read_number) = P::read(request) {

@@ -114,4 +114,9 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> System for Cluster<'_, M> {
     fn is_measurement(&self) -> bool {
         true
     }
+
+    /// Only `Validity` needs them, and it doesn't apply to a store that proposes batches.
+    fn keeps_requested_values(&self) -> bool {
+        false
+    }
 }
