@@ -13,7 +13,7 @@ use paxos_catalogue::Protocol;
 use paxos_kv::MAX_SESSIONS;
 
 use crate::{
-    Cell, Measured, Metric, Results, Setting, Time,
+    Cell, Measured, Metric, Results, Setting, Time, Traffic,
     choices::{SMALL_CHANGE_FACTOR, Trial},
     median, percentile_of,
     scope::Quantity,
@@ -26,7 +26,8 @@ impl Results {
     /// the scenario's settings, it also tries shorter timeouts and alternatives to the choices left at their defaults.
     /// The [warnings](crate::Experiment::warnings) then list the points whose results changed substantially.
     ///
-    /// This does nothing for real nodes, whose runs vary too much for such a comparison.
+    /// This does nothing for real nodes, whose runs vary too much for such a comparison. With `--quick` and no
+    /// overrides, it skips the points that are costly to simulate.
     pub fn try_without_limits(&mut self, stop: &AtomicBool) {
         if self.backend.is_real() {
             return;
@@ -36,8 +37,10 @@ impl Results {
         // Without overrides, skip the rows whose trials an earlier command completed. With overrides, the order of the
         // rows is checked too, which takes trials of all rows.
         let has_overrides = !self.overrides().is_empty();
-        let needs_trials =
-            |row: &usize| self.points[*row].holds() && (has_overrides || self.points[*row].gains.is_none());
+        let needs_trials = |row: &usize| {
+            let point = &self.points[*row];
+            point.holds() && (has_overrides || point.gains.is_none()) && !self.skips_trials_of(point)
+        };
         let rows: Vec<usize> = (0..self.points.len()).filter(needs_trials).collect();
 
         let cells_for_all_rows = |trials_for: &dyn Fn(&Measured) -> Vec<Cell>| {
@@ -97,6 +100,18 @@ impl Results {
             point.choices = remarks;
             point.lacks_trials = false;
         }
+    }
+
+    /// Returns whether a valid point has trials that are left to the full run. This counts the point's work instead of
+    /// timing it, so that every machine gives the same report.
+    pub(crate) fn skips_trials_of(&self, point: &Measured) -> bool {
+        let run = &point.runs[0];
+        let total = |counter: fn(&Traffic) -> u64| run.did.traffic.iter().map(counter).sum::<u64>();
+        let is_costly = run.latency.len() > MAX_QUICK_TRIAL_OPERATIONS
+            || total(Traffic::messages) > MAX_QUICK_TRIAL_MESSAGES
+            || total(Traffic::bytes) > MAX_QUICK_TRIAL_BYTES;
+
+        self.is_quick_simulation() && is_costly && point.gains.is_none() && !point.limit_trials().is_empty()
     }
 
     /// Runs each cell once. Each cell is paired with the index of the row that it is a trial for.
@@ -215,6 +230,11 @@ impl Measured {
 /// A result must improve by more than this factor to be attributed to a timeout, or to a limit in an unmodified
 /// scenario.
 pub(crate) const LARGE_CHANGE_FACTOR: f64 = 1.2;
+
+// With `--quick`, a point has trials only if its first run stayed within these amounts of work.
+const MAX_QUICK_TRIAL_OPERATIONS: u64 = 10_000;
+const MAX_QUICK_TRIAL_MESSAGES: u64 = 30_000;
+const MAX_QUICK_TRIAL_BYTES: u64 = 20_000_000;
 
 const NEGLIGIBLE_CONFLICTS_PERCENT: f64 = 0.5;
 /// A pipeline may be the limit if the operations in progress come within this factor of its capacity.

@@ -140,6 +140,11 @@ impl Results {
              again)",
             String::new(),
         );
+        remark_if(
+            scope == Scope::All && self.skips_trials_of(point),
+            "A full run may add warnings, because --quick skips the costly trial runs with other settings",
+            String::new(),
+        );
 
         remarks.extend(trial_remarks(point, scope));
         remarks

@@ -15,7 +15,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Backend, Cell, Estimate, Metric, Run, Statistic, change::key_of, statistics::estimate};
+use crate::{Arrivals, Backend, Cell, Estimate, Metric, Run, Statistic, change::key_of, statistics::estimate};
 
 /// A point of a scenario, together with its runs.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -164,8 +164,40 @@ impl Results {
     /// Every cell gets its first run before any gets its second, and so on, so that other programs on the machine
     /// disturb all cells equally. Simulations run in parallel on all CPU cores, whereas runs on real nodes execute one
     /// at a time. `progress` is called once per cell and seed, even if that run is skipped.
+    ///
+    /// A `--quick` simulation of rising request rates, without overrides, instead measures one rate after another. It
+    /// removes the points that follow a curve's first overloaded point, because they only build longer queues.
     pub fn measure(&mut self, seeds: Range<u64>, stop: &AtomicBool, progress: &(dyn Fn() + Sync)) {
-        let points: Vec<_> = self.points.iter_mut().map(Mutex::new).collect();
+        let has_rate_axis = |point: &Measured| point.cell.setting.workload.arrivals == Arrivals::Poisson(point.cell.x);
+        if self.is_quick_simulation() && self.points.iter().all(has_rate_axis) {
+            for (rate, _) in self.places() {
+                self.run_cells(&|cell| cell.x == rate, seeds.clone(), stop, progress);
+                for _ in 0..self.end_overloaded_curves(rate) * seeds.clone().count() {
+                    progress();
+                }
+            }
+        } else {
+            self.run_cells(&|_| true, seeds.clone(), stop, progress);
+        }
+
+        self.is_incomplete = self.points.iter().any(|point| seeds.clone().any(|seed| point.needs_run(seed)));
+        for point in &mut self.points {
+            point.runs.sort_by_key(|run| run.seed);
+            if point.holds() {
+                point.missing = point.cell.setting.check_runs(&point.all_runs()).err().map(Missing::Failed);
+            }
+        }
+    }
+
+    /// Makes the missing runs of the selected cells.
+    fn run_cells(
+        &mut self,
+        is_selected: &dyn Fn(&Cell) -> bool,
+        seeds: Range<u64>,
+        stop: &AtomicBool,
+        progress: &(dyn Fn() + Sync),
+    ) {
+        let points: Vec<_> = self.points.iter_mut().filter(|point| is_selected(&point.cell)).map(Mutex::new).collect();
         let backend = &self.backend;
         let jobs: Vec<(usize, u64)> =
             seeds.flat_map(|seed| (0..points.len()).map(move |index| (index, seed))).collect();
@@ -195,14 +227,27 @@ impl Results {
                 scope.spawn(worker);
             }
         });
+    }
 
-        self.is_incomplete = jobs.iter().any(|(index, seed)| self.points[*index].needs_run(*seed));
-        for point in &mut self.points {
-            point.runs.sort_by_key(|run| run.seed);
-            if point.holds() {
-                point.missing = point.cell.setting.check_runs(&point.all_runs()).err().map(Missing::Failed);
-            }
-        }
+    /// Removes the unmeasured higher rates of each curve that is overloaded at `rate`, and returns their number.
+    fn end_overloaded_curves(&mut self, rate: f64) -> usize {
+        let curve_of = |point: &Measured| (point.cell.panel.clone(), point.cell.series.clone());
+        let is_overloaded = |point: &&Measured| point.cell.x == rate && point.holds() && point.is_overloaded();
+        let ended_curves: Vec<_> = self.points.iter().filter(is_overloaded).map(curve_of).collect();
+
+        let is_skipped = |point: &mut Measured| {
+            point.cell.x > rate && point.is_unmeasured() && ended_curves.contains(&curve_of(point))
+        };
+        self.points.extract_if(.., is_skipped).count()
+    }
+
+    /// Returns whether this is a simulation of the scenario's own settings with `--quick`, which may skip costly runs.
+    pub(crate) fn is_quick_simulation(&self) -> bool {
+        self.has_option("--quick") && self.overrides().is_empty() && !self.backend.is_real()
+    }
+
+    pub(crate) fn has_option(&self, option: &str) -> bool {
+        self.options.split(' ').any(|word| word == option)
     }
 
     /// Returns the options that overrode the scenario's settings, as the user typed them. Empty if there were none.
