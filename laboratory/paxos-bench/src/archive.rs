@@ -10,10 +10,12 @@
 //! case, the earlier file is kept under a new name.
 
 use std::{
+    collections::BTreeMap,
     fs::{self, File},
-    io::{self, Write},
+    io,
     ops::Range,
     path::{Path, PathBuf},
+    sync::{Arc, Mutex, MutexGuard},
 };
 
 use crate::{Experiment, Measured, Results, Run, Scenario, scenarios};
@@ -22,7 +24,12 @@ use crate::{Experiment, Measured, Results, Run, Scenario, scenarios};
 #[derive(Clone, Debug)]
 pub struct Archive {
     directory: PathBuf,
+    /// The report is rewritten after each scenario, and an [`Experiment`] can take many seconds to prepare.
+    cache: Arc<Mutex<Cache>>,
 }
+
+/// The last known contents of each results file, and the experiment that they describe.
+type Cache = BTreeMap<PathBuf, (Vec<u8>, Experiment)>;
 
 impl Archive {
     /// Opens the archive in a report's directory, creating it if necessary. If the directory contains a report from a
@@ -32,7 +39,7 @@ impl Archive {
     ///
     /// Fails if the directory can't be written.
     pub fn open(directory: &Path) -> io::Result<(Self, Option<PathBuf>)> {
-        let archive = Self { directory: directory.to_owned() };
+        let archive = Self { directory: directory.to_owned(), cache: Arc::default() };
         let results_directory = directory.join("results");
 
         let has_legacy_report = directory.join("report.json").exists() && !results_directory.exists();
@@ -50,7 +57,7 @@ impl Archive {
 
     /// Opens the archive in `directory`, or returns `None` if there isn't one.
     pub fn existing(directory: &Path) -> Option<Self> {
-        directory.join("results").is_dir().then(|| Self { directory: directory.to_owned() })
+        directory.join("results").is_dir().then(|| Self { directory: directory.to_owned(), cache: Arc::default() })
     }
 
     /// Fills `results` with what earlier commands saved for exactly the same points: their runs, and the findings of
@@ -94,8 +101,12 @@ impl Archive {
         let path = self.results_path(experiment.scenario);
 
         let mut backup = None;
+        let mut is_merged = false;
         match self.read(experiment.scenario) {
-            Ok(Some(earlier)) if results.is_compatible_with(&earlier) => results.merge(earlier),
+            Ok(Some(earlier)) if results.is_compatible_with(&earlier) => {
+                results.merge(earlier);
+                is_merged = true;
+            }
             Ok(None) => {}
             _ => {
                 let backup_path = first_unused_path(|number| path.with_extension(format!("earlier-{number}.json")));
@@ -106,12 +117,13 @@ impl Archive {
 
         // Write to a temporary file and rename it, so that an interruption can't leave a partial file.
         let temporary_path = path.with_extension("new");
-        let mut writer = io::BufWriter::new(File::create(&temporary_path)?);
-        serde_json::to_writer(&mut writer, &results)?;
-        writer.flush()?; // dropping the writer would ignore an error
-        drop(writer);
+        let bytes = serde_json::to_vec(&results)?;
+        fs::write(&temporary_path, &bytes)?;
+        fs::rename(temporary_path, &path)?;
 
-        fs::rename(temporary_path, path)?;
+        if !is_merged {
+            self.cache().insert(path, (bytes, experiment.clone()));
+        }
         Ok(backup)
     }
 
@@ -132,13 +144,32 @@ impl Archive {
     pub fn all(&self, mut on_unreadable: impl FnMut(&Path, io::Error)) -> Vec<Experiment> {
         let mut experiments = Vec::new();
         for scenario in scenarios() {
-            match self.read(scenario) {
-                Ok(Some(results)) => experiments.push(Experiment::new(scenario, results)),
-                Ok(None) => {}
+            match self.load(scenario) {
+                Ok(experiment) => experiments.push(experiment),
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 Err(error) => on_unreadable(&self.results_path(scenario), error),
             }
         }
         experiments
+    }
+
+    /// Loads a scenario's results. The file is always read, because another command may have changed it.
+    fn load(&self, scenario: &'static Scenario) -> io::Result<Experiment> {
+        let path = self.results_path(scenario);
+        let bytes = fs::read(&path)?;
+        if let Some((known_bytes, experiment)) = self.cache().get(&path)
+            && *known_bytes == bytes
+        {
+            return Ok(experiment.clone());
+        }
+
+        let experiment = Experiment::new(scenario, serde_json::from_slice(&bytes)?);
+        self.cache().insert(path, (bytes, experiment.clone()));
+        Ok(experiment)
+    }
+
+    fn cache(&self) -> MutexGuard<'_, Cache> {
+        self.cache.lock().expect("the lock is not poisoned")
     }
 
     fn results_path(&self, scenario: &Scenario) -> PathBuf {

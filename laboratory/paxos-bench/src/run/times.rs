@@ -1,6 +1,6 @@
 //! A latency histogram that can be saved with the results.
 
-use std::ops::Deref;
+use std::{ops::Deref, sync::Arc};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use hdrhistogram::{
@@ -12,9 +12,9 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _, se
 use crate::{MICROSECOND, Time};
 
 /// A histogram of durations in microseconds, accurate to three significant digits. It is serialised as Base64 text in
-/// HdrHistogram's compressed format.
+/// HdrHistogram's compressed format. Clones share their memory.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Times(Histogram<u32>);
+pub struct Times(Arc<Histogram<u32>>);
 
 /// Returns an empty histogram that grows to fit any value.
 pub(crate) fn empty_histogram() -> Histogram<u32> {
@@ -27,7 +27,7 @@ impl FromIterator<Time> for Times {
         for time in times {
             histogram.record(time / MICROSECOND).expect("a histogram that grows has room");
         }
-        Self(histogram)
+        Self(Arc::new(histogram))
     }
 }
 
@@ -42,7 +42,7 @@ impl Deref for Times {
 impl Serialize for Times {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut bytes = Vec::new();
-        let result = V2DeflateSerializer::new().serialize(&self.0, &mut bytes);
+        let result = V2DeflateSerializer::new().serialize(&*self.0, &mut bytes);
         result.map_err(|error| S::Error::custom(format!("{error:?}")))?;
         STANDARD.encode(bytes).serialize(serializer)
     }
@@ -52,6 +52,6 @@ impl<'de> Deserialize<'de> for Times {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let bytes = STANDARD.decode(String::deserialize(deserializer)?).map_err(D::Error::custom)?;
         let result = HistogramDeserializer::new().deserialize(&mut bytes.as_slice());
-        result.map(Self).map_err(|error| D::Error::custom(format!("{error:?}")))
+        result.map(Arc::new).map(Self).map_err(|error| D::Error::custom(format!("{error:?}")))
     }
 }
