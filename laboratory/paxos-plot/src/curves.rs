@@ -6,7 +6,7 @@ use crate::{
     canvas::{Anchor, Canvas, NO_DATA_MESSAGE, SMALL_FONT, format_px},
     frame::{Frame, axis_title, horizontal_scale, max_label_width, vertical_scale},
     labels::{Interval, Trace, draw_curve_names, draw_event_labels},
-    legend::{NORMAL_MARKER_SIZE, draw_legend, draw_marker, has_line, hue_class},
+    legend::{NORMAL_MARKER_SIZE, draw_legend, draw_marker, hue_class, line_class},
     number::{format_interval, format_plain, is_drawable},
     scale::{Scale, Start},
 };
@@ -61,7 +61,7 @@ pub(crate) fn draw(canvas: &mut Canvas, chart: &Curves) -> usize {
 
     draw_legend(canvas, &chart.curves);
     if cover_counts.iter().any(|count| *count > 0) {
-        let note = if chart.curves.iter().all(has_line) {
+        let note = if chart.curves.iter().all(|curve| !line_class(curve).ends_with("dots")) {
             "Where lines coincide, the line behind is drawn wider."
         } else {
             "Where markers coincide, the marker behind is drawn larger."
@@ -198,12 +198,7 @@ impl Plot {
 
 /// Draws a curve's line. It gets wider for each of the `cover_count` later lines that would otherwise hide it.
 fn draw_line(canvas: &mut Canvas, Trace { curve, positions, .. }: &Trace<'_>, cover_count: usize) {
-    if !has_line(curve) {
-        return;
-    }
-
-    let dashes = if curve.line == Line::Theory { " dashes" } else { "" };
-    let class = format!("line{dashes} under{} {}", cover_count.min(MAX_WIDENING_STEPS), hue_class(curve.hue));
+    let class = format!("{} under{} {}", line_class(curve), cover_count.min(MAX_WIDENING_STEPS), hue_class(curve.hue));
     let path = path_through(positions.iter().copied(), curve.line == Line::Steps);
     canvas.path(&class, &path, "");
 }

@@ -121,7 +121,8 @@ pub struct Curve {
 /// The style in which a curve is drawn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Line {
-    /// Markers and intervals, for measured values. A solid line joins them if there are at least six.
+    /// Markers and intervals, for measured values. The line that joins them is dotted if there are fewer than six.
+    /// A chart with only one or two `x` values is drawn as grouped bars.
     Measured,
     /// A dashed line without markers, for computed values.
     Theory,

@@ -18,10 +18,14 @@ pub(crate) fn hue_class(hue: u8) -> String {
     format!("h{}", usize::from(hue) % HUE_COUNT)
 }
 
-/// Whether the curve's points are joined. A line through only a few measurements would suggest values that may be far
-/// from what a measurement in between would give, so these get only their markers.
-pub(crate) fn has_line(curve: &Curve) -> bool {
-    curve.line != Line::Measured || curve.points.len() >= MIN_POINTS_FOR_LINE
+/// Returns the CSS classes for a curve's line. A solid line through only a few measurements would suggest values that
+/// may be far from what a measurement in between would give, so these are joined by a thin dotted line.
+pub(crate) fn line_class(curve: &Curve) -> &'static str {
+    match curve.line {
+        Line::Theory => "line dashes",
+        Line::Measured if curve.points.len() < MIN_POINTS_FOR_SOLID_LINE => "line dots",
+        Line::Measured | Line::Steps => "line",
+    }
 }
 
 /// Draws a hue's marker centred on a point, scaled by `size`.
@@ -80,16 +84,13 @@ pub(crate) fn draw_legend(canvas: &mut Canvas, curves: &[Curve]) {
 
 /// Draws a *swatch*, the short line and marker that show a curve's style in the legend.
 fn draw_swatch(canvas: &mut Canvas, curve: &Curve, (x, y): (f64, f64)) {
-    let dashes = if curve.line == Line::Theory { " dashes" } else { "" };
-    if has_line(curve) {
-        canvas.line(&format!("line{dashes} {}", hue_class(curve.hue)), (x, y), (x + SWATCH_LINE_LENGTH, y));
-    }
+    canvas.line(&format!("{} {}", line_class(curve), hue_class(curve.hue)), (x, y), (x + SWATCH_LINE_LENGTH, y));
     if curve.line != Line::Theory {
         draw_marker(canvas, curve.hue, (x + SWATCH_LINE_LENGTH / 2.0, y), NORMAL_MARKER_SIZE, "");
     }
 }
 
-const MIN_POINTS_FOR_LINE: usize = 6;
+const MIN_POINTS_FOR_SOLID_LINE: usize = 6;
 
 /// The corners of each marker relative to its centre: a circle, a square, a triangle, a diamond and an inverted
 /// triangle. The sizes are chosen so that all of them look about equally large.

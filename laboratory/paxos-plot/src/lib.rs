@@ -39,6 +39,7 @@ mod svg;
 mod bars;
 mod curves;
 mod data;
+mod sparse;
 
 mod canvas;
 mod frame;

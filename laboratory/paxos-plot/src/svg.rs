@@ -7,6 +7,7 @@ use crate::{
     canvas::{Canvas, SMALL_FONT, format_px},
     curves,
     palette::styles,
+    sparse,
 };
 
 impl Figure {
@@ -60,7 +61,10 @@ impl Figure {
     /// Draws the chart, followed by a note if some values couldn't be drawn.
     fn draw_chart(&self, canvas: &mut Canvas) {
         let omitted_count = match &self.chart {
-            Chart::Curves(chart) => curves::draw(canvas, chart),
+            Chart::Curves(chart) => match sparse::as_bars(chart) {
+                Some(grouped) => bars::draw(canvas, &grouped),
+                None => curves::draw(canvas, chart),
+            },
             Chart::Bars(chart) => bars::draw(canvas, chart),
         };
 

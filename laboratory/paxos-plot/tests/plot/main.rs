@@ -27,11 +27,12 @@ fn load_sample(name: &str) -> Figure {
 }
 
 #[test]
-fn a_few_measurements_are_not_joined_by_a_line() {
-    for (count, has_line) in [(2, false), (5, false), (6, true)] {
+fn few_measurements_are_drawn_as_bars_or_with_a_dotted_line() {
+    let styles = ["bar", "line dots", "line under"];
+    for (count, expected) in [(1, "bar"), (2, "bar"), (3, "line dots"), (5, "line dots"), (6, "line under")] {
         let svg = line_chart((1..=count).map(|x| Point::exact(f64::from(x), 1.0)).collect()).svg();
-        assert_eq!(svg.contains("class=\"line"), has_line, "{count} points");
-        assert!(svg.matches("class=\"solid").count() >= usize::try_from(count).unwrap());
+        let drawn: Vec<_> = styles.into_iter().filter(|style| svg.contains(&format!("class=\"{style}"))).collect();
+        assert_eq!(drawn, [expected], "{count} points");
     }
 }
 
