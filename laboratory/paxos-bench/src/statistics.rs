@@ -88,16 +88,17 @@ pub(crate) fn estimate(runs: &[Run], statistic: Statistic<'_>) -> Estimate {
 
 /// Returns a statistic that computes a latency percentile in milliseconds, over the operations of all runs.
 pub fn percentile(percent: f64) -> impl Fn(&[&Run]) -> f64 {
-    percentile_of(percent, |run| &run.latency)
+    move |runs| percentile_ms(&Times::pool(runs.iter().map(|run| &run.latency)), percent)
 }
 
 /// Like [`percentile`], but for the histogram that `times` selects, such as the time until a command is chosen. The
 /// result is NaN if that histogram is empty in every run.
 pub fn percentile_of(percent: f64, times: impl Fn(&Run) -> &Histogram<u32>) -> impl Fn(&[&Run]) -> f64 {
-    move |runs| {
-        let pooled = merge_histograms(runs, &times);
-        if pooled.is_empty() { f64::NAN } else { pooled.value_at_quantile(percent / 100.0) as f64 / MICROS_PER_MILLI }
-    }
+    move |runs| percentile_ms(&merge_histograms(runs, &times), percent)
+}
+
+fn percentile_ms(times: &Histogram<u32>, percent: f64) -> f64 {
+    if times.is_empty() { f64::NAN } else { times.value_at_quantile(percent / 100.0) as f64 / MICROS_PER_MILLI }
 }
 
 /// Returns a statistic that computes the mean of the histogram that `times` selects, in milliseconds, over the
@@ -139,7 +140,8 @@ fn percentile_over_runs(metric: Metric, percent: f64) -> impl Fn(&[&Run]) -> f64
 /// send more requests.
 fn mean_of_regions(runs: &[&Run], times: fn(&Run) -> &[Times]) -> f64 {
     let region_count = runs.iter().map(|run| times(run).len()).min().unwrap_or(0);
-    let means = (0..region_count).map(|region| mean_of(|run| &times(run)[region])(runs)).filter(|mean| *mean > 0.0);
+    let mean_in = |region: usize| Times::pool(runs.iter().map(|run| &times(run)[region])).mean() / MICROS_PER_MILLI;
+    let means = (0..region_count).map(mean_in).filter(|mean| *mean > 0.0);
     let (count, sum) = means.fold((0, 0.0), |(count, sum), mean| (count + 1, sum + mean));
     sum / f64::from(count)
 }

@@ -14,7 +14,29 @@ use crate::{MICROSECOND, Time};
 /// A histogram of durations in microseconds, accurate to three significant digits. It is serialised as Base64 text in
 /// HdrHistogram's compressed format. Clones share their memory.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Times(Arc<Histogram<u32>>);
+pub struct Times {
+    histogram: Arc<Histogram<u32>>,
+    /// The value and count of each bucket that isn't empty.
+    used_buckets: Arc<[(u64, u32)]>,
+}
+
+impl Times {
+    fn new(histogram: Histogram<u32>) -> Self {
+        let used_buckets =
+            histogram.iter_recorded().map(|bucket| (bucket.value_iterated_to(), bucket.count_at_value())).collect();
+        Self { histogram: Arc::new(histogram), used_buckets }
+    }
+
+    /// Merges several histograms. A confidence interval does this hundreds of times, and `Histogram::add` would spend
+    /// most of its time on empty buckets.
+    pub(crate) fn pool<'a>(all_times: impl Iterator<Item = &'a Self>) -> Histogram<u32> {
+        let mut pooled = empty_histogram();
+        for (value, count) in all_times.flat_map(|times| times.used_buckets.iter()) {
+            pooled.record_n(*value, *count).expect("a histogram that grows has room");
+        }
+        pooled
+    }
+}
 
 /// Returns an empty histogram that grows to fit any value.
 pub(crate) fn empty_histogram() -> Histogram<u32> {
@@ -27,7 +49,7 @@ impl FromIterator<Time> for Times {
         for time in times {
             histogram.record(time / MICROSECOND).expect("a histogram that grows has room");
         }
-        Self(Arc::new(histogram))
+        Self::new(histogram)
     }
 }
 
@@ -35,14 +57,14 @@ impl Deref for Times {
     type Target = Histogram<u32>;
 
     fn deref(&self) -> &Histogram<u32> {
-        &self.0
+        &self.histogram
     }
 }
 
 impl Serialize for Times {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut bytes = Vec::new();
-        let result = V2DeflateSerializer::new().serialize(&*self.0, &mut bytes);
+        let result = V2DeflateSerializer::new().serialize(&*self.histogram, &mut bytes);
         result.map_err(|error| S::Error::custom(format!("{error:?}")))?;
         STANDARD.encode(bytes).serialize(serializer)
     }
@@ -52,6 +74,6 @@ impl<'de> Deserialize<'de> for Times {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let bytes = STANDARD.decode(String::deserialize(deserializer)?).map_err(D::Error::custom)?;
         let result = HistogramDeserializer::new().deserialize(&mut bytes.as_slice());
-        result.map(Arc::new).map(Self).map_err(|error| D::Error::custom(format!("{error:?}")))
+        result.map(Self::new).map_err(|error| D::Error::custom(format!("{error:?}")))
     }
 }
