@@ -134,16 +134,12 @@ impl Clients {
         self.last_client_id
     }
 
-    /// Makes every client open a session. Wait until [all are open](Self::all_sessions_open) before you call
-    /// [`start_workload`](Self::start_workload).
-    pub(crate) fn open_sessions(&mut self) {
-        for client in 0..self.clients.len() {
-            self.open_session(client);
+    /// Makes these clients open their sessions. All sessions must be open before you call
+    /// [`start_workload`](Self::start_workload), so wait until the clients are [idle](Self::is_idle) again.
+    pub(crate) fn open_sessions(&mut self, clients: &[usize]) {
+        for client in clients {
+            self.open_session(*client);
         }
-    }
-
-    pub(crate) fn all_sessions_open(&self) -> bool {
-        self.clients.iter().all(|client| client.session.is_some())
     }
 
     /// Points each client at `leader`, or at its nearest node if the protocol is leaderless. Call this once all

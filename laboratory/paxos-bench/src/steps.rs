@@ -51,6 +51,11 @@ pub(crate) trait Runner {
 
     fn clients(&mut self) -> &mut Clients;
 
+    /// Returns how many clients may open their sessions at the same time, before the workload starts.
+    fn max_concurrent_opens(&self) -> usize {
+        usize::MAX
+    }
+
     /// Schedules `event` for the time `at`.
     fn schedule(&mut self, at: Time, event: StepEvent);
 
@@ -162,11 +167,14 @@ fn start_cluster<R: Runner>(
     runner.start_nodes()?;
     runner.make_leader(leader)?;
 
-    runner.with_clients(Clients::open_sessions);
-    if !runner.run_until(startup_timeout, Clients::all_sessions_open)? {
-        verdict.durable = Some(false);
-        verdict.why.push("some clients could not open a session, so nothing was measured".into());
-        return Ok(false);
+    let all_clients = Vec::from_iter(0..setting.workload.clients);
+    for group in all_clients.chunks(runner.max_concurrent_opens()) {
+        runner.with_clients(|clients| clients.open_sessions(group));
+        if !runner.run_until(startup_timeout, Clients::is_idle)? {
+            verdict.durable = Some(false);
+            verdict.why.push("some clients could not open a session, so nothing was measured".into());
+            return Ok(false);
+        }
     }
     runner.run_for(20 * setting.network.longest())?; // let the last session messages arrive
 

@@ -3,7 +3,7 @@
 
 use std::{collections::VecDeque, mem::take, sync::atomic::AtomicBool};
 
-use paxos_catalogue::StoreNode;
+use paxos_catalogue::{Protocol, StoreNode};
 use paxos_kv::{Ask, Reply, Request, members::Goal};
 use paxos_messages::Slot;
 use paxos_process::{NodeId, NodeSet};
@@ -258,6 +258,12 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Runner for Simulation<'_, P, M> {
 
     fn clients(&mut self) -> &mut Clients {
         &mut self.clients
+    }
+
+    /// In Egalitarian Paxos, the commands that open sessions conflict with each other. Ordering hundreds of them at
+    /// once would take longer to simulate than the workload.
+    fn max_concurrent_opens(&self) -> usize {
+        if self.contender.protocol == Protocol::Epaxos { 100 } else { usize::MAX }
     }
 
     fn schedule(&mut self, at: Time, event: StepEvent) {
