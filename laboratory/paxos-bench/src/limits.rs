@@ -107,7 +107,8 @@ impl Results {
     pub(crate) fn skips_trials_of(&self, point: &Measured) -> bool {
         let run = &point.runs[0];
         let total = |counter: fn(&Traffic) -> u64| run.did.traffic.iter().map(counter).sum::<u64>();
-        let is_costly = point.operations_in_progress() > MAX_QUICK_TRIAL_CONCURRENCY
+        let is_costly = run.latency.len() > MAX_QUICK_TRIAL_OPERATIONS
+            || point.operations_in_progress() > MAX_QUICK_TRIAL_CONCURRENCY
             || total(Traffic::messages) > MAX_QUICK_TRIAL_MESSAGES
             || total(Traffic::bytes) > MAX_QUICK_TRIAL_BYTES;
 
@@ -232,6 +233,7 @@ impl Measured {
 pub(crate) const LARGE_CHANGE_FACTOR: f64 = 1.2;
 
 // With `--quick`, a point has trials only if it stayed within these amounts of work per run.
+const MAX_QUICK_TRIAL_OPERATIONS: u64 = 10_000;
 const MAX_QUICK_TRIAL_CONCURRENCY: f64 = 50.0;
 const MAX_QUICK_TRIAL_MESSAGES: u64 = 30_000;
 const MAX_QUICK_TRIAL_BYTES: u64 = 20_000_000;
