@@ -140,7 +140,7 @@ fn percentile_over_runs(metric: Metric, percent: f64) -> impl Fn(&[&Run]) -> f64
 /// send more requests.
 fn mean_of_regions(runs: &[&Run], times: fn(&Run) -> &[Times]) -> f64 {
     let region_count = runs.iter().map(|run| times(run).len()).min().unwrap_or(0);
-    let mean_in = |region: usize| Times::pool(runs.iter().map(|run| &times(run)[region])).mean() / MICROS_PER_MILLI;
+    let mean_in = |region: usize| Times::pooled_mean(runs.iter().map(|run| &times(run)[region])) / MICROS_PER_MILLI;
     let means = (0..region_count).map(mean_in).filter(|mean| *mean > 0.0);
     let (count, sum) = means.fold((0, 0.0), |(count, sum), mean| (count + 1, sum + mean));
     sum / f64::from(count)

@@ -18,13 +18,25 @@ pub struct Times {
     histogram: Arc<Histogram<u32>>,
     /// The value and count of each bucket that isn't empty.
     used_buckets: Arc<[(u64, u32)]>,
+    /// The sum of all durations, each taken from the middle of its bucket.
+    total: u128,
 }
 
 impl Times {
     fn new(histogram: Histogram<u32>) -> Self {
-        let used_buckets =
+        let used_buckets: Arc<[_]> =
             histogram.iter_recorded().map(|bucket| (bucket.value_iterated_to(), bucket.count_at_value())).collect();
-        Self { histogram: Arc::new(histogram), used_buckets }
+        let totals = used_buckets
+            .iter()
+            .map(|(value, count)| u128::from(histogram.median_equivalent(*value)) * u128::from(*count));
+        Self { total: totals.sum(), histogram: Arc::new(histogram), used_buckets }
+    }
+
+    /// Returns the mean of several histograms, or NaN if they are all empty.
+    pub(crate) fn pooled_mean<'a>(all_times: impl Iterator<Item = &'a Self> + Clone) -> f64 {
+        let total: u128 = all_times.clone().map(|times| times.total).sum();
+        let count: u64 = all_times.map(|times| times.len()).sum();
+        total as f64 / count as f64
     }
 
     /// Merges several histograms. A confidence interval does this hundreds of times, and `Histogram::add` would spend
