@@ -97,7 +97,7 @@ fn print_notes(comparisons: &[&Comparison]) {
         comparisons.iter().filter(|comparison| ![FIRST_DECISION, SINGLE_WRITE].contains(&&*comparison.workload));
     if batches.any(|comparison| time_of(comparison, "cas").or(time_of(comparison, "epaxos")).is_some()) {
         println!("With 64 writes at once, a log makes one decision, whereas `cas` and `epaxos` make 64,");
-        println!("because their stores batch only writes to the same key. That explains most of the difference.");
+        println!("because their stores batch only writes to the same key. That explains part of the difference.");
         println!(
             "To compare equal numbers of decisions, use the variant `unbatched`: Multi-Paxos with one write per slot."
         );

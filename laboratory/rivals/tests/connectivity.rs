@@ -4,7 +4,7 @@
 use std::{env, fs, path::Path, process::Command};
 
 /// The arguments of the command that is printed below the figure.
-const ARGUMENTS: &str = "connectivity --protocols multi,raft,stubborn --runs 3";
+const ARGUMENTS: &str = "connectivity --protocols multi,raft,stubborn --runs 20";
 
 #[test]
 fn omnipaxos_recovers_within_four_timeouts_in_all_cases() {

@@ -212,7 +212,7 @@ pub struct Run {
 /// The options that change how a scenario is run.
 #[derive(Args, Default)]
 pub struct ScenarioOptions {
-    /// Use fewer data points and fewer runs, to finish in seconds instead of minutes
+    /// Use fewer data points and fewer runs. Most scenarios then take seconds, and all of them a few minutes
     #[arg(long)]
     pub quick: bool,
     /// Number of runs per data point, each with a different random seed [default: as many as the scenario needs]
