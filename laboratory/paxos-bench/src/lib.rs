@@ -89,11 +89,15 @@ mod names;
 mod remarks;
 mod scope;
 mod setup;
+mod warnings;
 
 // Tables, reports and output files.
+mod numbers;
 mod place;
 mod report;
+mod summary;
 mod table;
+mod validity;
 
 mod conditions;
 
@@ -129,7 +133,7 @@ pub use place::{Placement, RoundTrips, Selection, placement_figure, placements};
 pub use program::{compare_as_asked, compare_with};
 pub use question::Question;
 pub use real::Processes;
-pub use report::{Experiment, report, validity};
+pub use report::{Experiment, report};
 pub use results::{Measured, Missing, Results};
 pub use run::{Metric, Run, Times};
 pub use scenario::{Claim, Effort, Scenario, Shown, scenario, scenarios};
@@ -137,6 +141,7 @@ pub use schedule::FAULTS;
 pub use setting::{Costs, Fault, Setting, Timing};
 pub use short_names::SHORT_NAMES;
 pub use statistics::{Estimate, Number, Statistic, mean_of, median, percentile, percentile_of, statistic};
+pub use validity::validity;
 pub use workload::{Arrivals, Reads, Workload};
 
 /// A duration, or the time since the start of a run, in nanoseconds. All nodes and clients in a run share one clock.

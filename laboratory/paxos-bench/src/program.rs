@@ -115,6 +115,7 @@ impl Flags {
         let is_whole_scenario = false;
         let mut results = Results::new(cells, Backend::Simulator, run_count, is_whole_scenario, &options);
         results.measure(0..results.seeds, &AtomicBool::new(false), &|| {});
+        results.repeat_noisy_points(0, &AtomicBool::new(false));
         results.try_without_limits(&AtomicBool::new(false));
 
         let mut experiment = Experiment::new(scenario, results);

@@ -114,13 +114,13 @@ impl Results {
         let could_use_several_nodes = setting.workload.clients.min(setting.nodes.len()) > 1;
         remark_if(
             !has_leader && could_use_several_nodes && point.is_served_by_one_node(),
-            "All clients use the same node, although the protocol has no leader",
+            ONE_NODE_MESSAGE,
             String::new(),
         );
 
         let targets_leader =
             setting.faults.iter().any(|(_, fault)| matches!(fault, Fault::CrashLeader | Fault::PowerOffLeader));
-        remark_if(!has_leader && targets_leader, "The protocol has no leader, so n1 fails instead", String::new());
+        remark_if(!has_leader && targets_leader, NO_LEADER_MESSAGE, String::new());
 
         if let Some((region, share)) = dominant_region(point).filter(|_| !overridden_keys.is_empty()) {
             remark_if(
@@ -160,7 +160,7 @@ impl Results {
 
         // An overloaded row gets a separate warning.
         if let Some(reason) = point.unsteady_reason().filter(|_| !point.is_overloaded()) {
-            remark_if(true, "No steady state, so the results depend on the run length (increase warm_up)", reason);
+            remark_if(true, UNSTEADY_MESSAGE, reason);
         }
 
         let measured_conflicts = point.number(&median(Metric::Conflicts));
@@ -332,8 +332,13 @@ fn epaxos_handicaps(point: &Measured, backend: &Backend) -> impl Iterator<Item =
     handicaps
         .into_iter()
         .filter(|(applies, _)| *applies && contender.protocol == Protocol::Epaxos)
-        .map(|(_, handicap)| format!("Our Egalitarian Paxos {handicap}"))
+        .map(|(_, handicap)| format!("{HANDICAP_PREFIX}{handicap}"))
 }
+
+pub(crate) const HANDICAP_PREFIX: &str = "Our Egalitarian Paxos ";
+pub(crate) const ONE_NODE_MESSAGE: &str = "All clients use the same node, although the protocol has no leader";
+pub(crate) const NO_LEADER_MESSAGE: &str = "The protocol has no leader, so n1 fails instead";
+pub(crate) const UNSTEADY_MESSAGE: &str = "No steady state, so the results depend on the run length (increase warm_up)";
 
 /// The statistics by which a reader ranks rows. The first one, throughput, is skipped at a fixed rate, where it is the
 /// same in all rows.

@@ -1,4 +1,4 @@
-//! Builds the benchmark report, which presents each scenario's question, expected results, measurements and figures.
+//! Builds the benchmark report, which has a summary and then each scenario's question, figures and findings.
 //!
 //! A *point* is one protocol with one setting, and is *void* if it could run but has no valid results. A [`Claim`] is
 //! an expected result or a validity condition, together with whether it held.
@@ -6,10 +6,13 @@
 use paxos_plot::{Report, Section, Table};
 
 use crate::{
-    Claim, Did, Measured, Metric, Pulse, Results, SECOND, Scenario, Setting, Shown, Time,
+    Claim, Measured, Metric, Results, Scenario, Setting, Shown, Time,
+    numbers::group_digits,
     results::build_id,
     scenario::{custom_figures, start_throughput_axes_at_zero},
     statistics::statistic,
+    summary::summary,
+    validity::opening_paragraphs,
     window::format_time,
 };
 
@@ -78,9 +81,12 @@ impl Experiment {
         let Scenario { source, .. } = self.scenario;
         let mut notes = Vec::new();
         if !source.is_empty() && self.change().is_none() {
-            notes.push(format!("The scenario is based on {source}."));
+            notes.push(format!("Based on {source}."));
         }
-        notes.push(format!("{} Settings fingerprint: {:016x}.", self.results.backend, self.fingerprint()));
+
+        let backend = &self.results.backend;
+        let backend = if backend.is_real() { backend.to_string() } else { "Simulated, with durable votes.".to_owned() };
+        notes.push(format!("{backend} Settings fingerprint: {:016x}.", self.fingerprint()));
         notes
     }
 
@@ -124,7 +130,8 @@ impl Experiment {
         let rows = invalid_points
             .map(|point| vec![curve_name(point), self.results.position_label(point), point.display_reason()]);
         let missing_table = table("Points without results", &["curve", "point", "reason"], rows);
-        let tables = [claims_table("Expected results", &self.shown.claims), missing_table];
+        let caption = format!("Findings. {}.", self.results.describe_margins());
+        let tables = [claims_table(&caption, &self.shown.claims), missing_table];
 
         let Scenario { name, title, asks: question, expects, .. } = self.scenario;
         let mut text = Vec::new();
@@ -136,7 +143,7 @@ impl Experiment {
             text.push(format!("Expected: {expects}"));
             text.extend(self.scenario.paper());
         }
-        text.extend(self.warnings());
+        text.extend(self.warnings().into_iter().map(|warning| warning + "."));
 
         Section {
             name: name.clone(),
@@ -148,91 +155,16 @@ impl Experiment {
     }
 }
 
-/// Checks the conditions that must hold for the results to be valid. `before` and `after` are samples of the machine's
-/// speed from before and after the runs.
-pub fn validity(experiments: &[Experiment], before: &Pulse, after: &Pulse) -> Vec<Claim> {
-    let point_count = all_points(experiments).count();
-    let void_count = all_points(experiments).filter(|point| has_failed(point)).count();
-    let missing_trials = all_points(experiments).filter(|point| point.lacks_trials).count();
-    let count_missing_runs = |Experiment { results, .. }: &Experiment| {
-        let runnable_points = results.points.iter().filter(|point| point.holds() || point.is_unmeasured());
-        runnable_points.filter(|point| (point.runs.len() as u64) < results.seeds).count()
-    };
-    let missing_runs: usize = experiments.iter().map(count_missing_runs).sum();
-
-    let trials_note = if missing_trials == 0 {
-        String::new()
-    } else {
-        format!("; points with missing trial runs: {missing_trials} of {point_count}")
-    };
-    let mut claims = vec![
-        Claim::new(
-            "All checks passed in every run",
-            void_count == 0,
-            format!("points that passed: {} of {point_count}", point_count - void_count),
-        ),
-        Claim::new(
-            "All requested runs were completed",
-            missing_runs == 0 && missing_trials == 0,
-            format!("points with missing runs: {missing_runs} of {point_count}{trials_note}"),
-        ),
-    ];
-
-    // The state of the machine matters only for runs on real nodes.
-    let real_results: Vec<&Results> =
-        experiments.iter().map(|experiment| &experiment.results).filter(|results| results.backend.is_real()).collect();
-    if !real_results.is_empty() {
-        let drift = before.drift(after);
-        let load = before.load.map_or_else(|| "unknown".into(), |load| format!("load average {load}"));
-        let max_client_cpu =
-            real_results.iter().flat_map(|results| &results.points).filter_map(client_cpu_percent).fold(0.0, f64::max);
-
-        claims.extend([
-            Claim::new("The machine was idle before the runs", before.load.is_some_and(|load| load < 0.5), load),
-            Claim::new(
-                "The machine's speed changed by less than 20% during the runs",
-                drift < 1.2,
-                format!("the largest change was by a factor of {drift:.2}"),
-            ),
-            Claim::new(
-                "The clients used less than half a CPU core, so they weren't the bottleneck",
-                max_client_cpu < 50.0,
-                format!("at most {max_client_cpu:.0}% of a core"),
-            ),
-        ]);
-    }
-    claims
-}
-
-fn all_points(experiments: &[Experiment]) -> impl Iterator<Item = &Measured> {
-    experiments.iter().flat_map(|experiment| &experiment.results.points)
-}
-
-/// Returns whether a point is void for a reason other than an interruption.
-fn has_failed(point: &Measured) -> bool {
-    point.is_void() && !point.is_unmeasured()
-}
-
-/// Returns the highest CPU usage of the clients in any of the point's runs, as a percentage of one core.
-fn client_cpu_percent(point: &Measured) -> Option<f64> {
-    let length = point.cell.setting.length.max(SECOND / 10) as f64;
-    let percent = |work: &Did| work.asking.map(|cpu_time| 100.0 * cpu_time as f64 / length);
-    point.runs.iter().filter_map(|run| percent(&run.did)).reduce(f64::max)
-}
-
 /// Builds the report for several scenarios. `facts` describe the program and the machine.
 pub fn report(experiments: &[Experiment], facts: Vec<(String, String)>, validity: &[Claim]) -> Report {
-    let claims: Vec<&Claim> = experiments.iter().flat_map(|experiment| &experiment.shown.claims).collect();
-    let confirmed = claims.iter().filter(|claim| claim.held).count();
-    let mut lead = vec![validity_summary(experiments)];
-    if !claims.is_empty() {
-        lead.push(format!("Expected results confirmed: {confirmed} of {}.", claims.len()));
-    }
-
     let validity_section = Section {
         name: "validity".into(),
         heading: "Are these results valid?".into(),
         text: vec![
+            "A run is valid if its client history was linearizable, and acknowledged writes survived a simultaneous \
+             crash of all nodes under load. Wherever the simulator can observe the votes, it also checks that no slot \
+             has two chosen values."
+                .into(),
             "Check these conditions before you rely on the results. Any conditions about the machine or its CPU apply \
              only to measurements on real nodes, because simulated results don't depend on the machine. The file \
              manifest.json records the machine's speed before and after the runs. To measure the CPU time of a single \
@@ -256,32 +188,12 @@ pub fn report(experiments: &[Experiment], facts: Vec<(String, String)>, validity
         ..Section::default()
     };
 
-    let mut sections = vec![validity_section];
+    let mut sections = Vec::from_iter(summary(experiments));
     sections.extend(experiments.iter().map(Experiment::section));
-    sections.push(measurements_section);
-    Report { title: "Comparison of consensus protocols".into(), lead, facts, sections }
-}
+    sections.extend([validity_section, measurements_section]);
 
-/// Returns the report's opening paragraph, which says whether every run is valid.
-fn validity_summary(experiments: &[Experiment]) -> String {
-    let runs: usize = all_points(experiments).map(|point| point.runs.len()).sum();
-    match all_points(experiments).filter(|point| has_failed(point)).count() {
-        0 if runs == 0 && all_points(experiments).any(Measured::is_unmeasured) => {
-            "Nothing was measured, because the command was interrupted before it completed a run.".into()
-        }
-        0 if runs == 0 => {
-            "Nothing was measured, because none of these scenarios can run on the selected backend.".into()
-        }
-        0 => format!(
-            "Every run is valid ({runs} in total): the client histories were linearizable, and acknowledged writes \
-             survived a simultaneous crash of all nodes under load. Wherever the simulator could observe the votes, no \
-             slot had two chosen values."
-        ),
-        1 => "One point is void and isn't plotted. The tables below show what went wrong.".into(),
-        void_count => {
-            format!("{void_count} points are void and aren't plotted. The tables below show what went wrong.")
-        }
-    }
+    let lead = opening_paragraphs(experiments, validity);
+    Report { title: "Comparison of consensus protocols".into(), lead, facts, sections }
 }
 
 fn table(caption: &str, headings: &[impl ToString], rows: impl Iterator<Item = Vec<String>>) -> Table {
@@ -290,7 +202,7 @@ fn table(caption: &str, headings: &[impl ToString], rows: impl Iterator<Item = V
 
 fn claims_table(caption: &str, claims: &[Claim]) -> Table {
     let yes_or_no = |claim: &Claim| if claim.held { "yes" } else { "no" };
-    let rows = claims.iter().map(|claim| vec![claim.says.clone(), yes_or_no(claim).into(), claim.found.clone()]);
+    let rows = claims.iter().map(|claim| vec![claim.says.clone(), yes_or_no(claim).into(), claim.measured_values()]);
     table(caption, &["expected", "met", "measured"], rows)
 }
 
@@ -336,7 +248,7 @@ fn format_number(value: f64) -> String {
     match value.abs() {
         magnitude if magnitude.is_nan() => "–".into(),
         0.0 => "0".into(),
-        magnitude if magnitude >= 100.0 => format!("{value:.0}"),
+        magnitude if magnitude >= 100.0 => group_digits(&format!("{value:.0}")),
         magnitude if magnitude >= 10.0 => format!("{value:.1}"),
         _ => format!("{value:.2}"),
     }

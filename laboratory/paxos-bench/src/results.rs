@@ -15,7 +15,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Arrivals, Backend, Cell, Estimate, Metric, Run, Statistic, change::key_of, statistics::estimate};
+use crate::{Arrivals, Backend, Cell, Estimate, Fault, Metric, Run, Statistic, change::key_of, statistics::estimate};
 
 /// A point of a scenario, together with its runs.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -168,6 +168,8 @@ impl Results {
     /// A `--quick` simulation of rising request rates, without overrides, instead measures one rate after another. It
     /// removes the points that follow a curve's first overloaded point, because they only build longer queues.
     pub fn measure(&mut self, seeds: Range<u64>, stop: &AtomicBool, progress: &(dyn Fn() + Sync)) {
+        self.is_incomplete = false;
+
         let has_rate_axis = |point: &Measured| point.cell.setting.workload.arrivals == Arrivals::Poisson(point.cell.x);
         if self.is_quick_simulation() && self.points.iter().all(has_rate_axis) {
             for (rate, _) in self.places() {
@@ -177,16 +179,35 @@ impl Results {
                 }
             }
         } else {
-            self.run_cells(&|_| true, seeds.clone(), stop, progress);
+            self.run_cells(&|_| true, seeds, stop, progress);
         }
 
-        self.is_incomplete = self.points.iter().any(|point| seeds.clone().any(|seed| point.needs_run(seed)));
         for point in &mut self.points {
-            point.runs.sort_by_key(|run| run.seed);
             if point.holds() {
                 point.missing = point.cell.setting.check_runs(&point.all_runs()).err().map(Missing::Failed);
             }
         }
+    }
+
+    /// Gives more runs to the points of a `--quick` simulation in which a leader crashes or all links lose messages,
+    /// unless the user chose the number of runs. A few such runs would rank the protocols by chance.
+    pub fn repeat_noisy_points(&mut self, first_seed: u64, stop: &AtomicBool) {
+        if !self.is_quick_simulation() || self.has_option("--runs") {
+            return;
+        }
+
+        // The summary ranks the thrifty variants only if the user has selected them.
+        let has_selected_protocols = !self.whole;
+        let is_ranked = |cell: &Cell| has_selected_protocols || !cell.contender.is_thrifty();
+        let has_failover = |cell: &Cell| {
+            cell.contender.protocol.has_leader()
+                && cell.setting.faults.iter().any(|(_, fault)| *fault == Fault::CrashLeader)
+        };
+        let has_loss = |cell: &Cell| cell.setting.links.iter().any(|flaw| flaw.link.is_none() && flaw.loss() > 0.0);
+
+        let seeds = |count| first_seed..first_seed + count;
+        self.run_cells(&|cell| is_ranked(cell) && has_failover(cell), seeds(MIN_FAILOVER_RUNS), stop, &|| {});
+        self.run_cells(&|cell| is_ranked(cell) && has_loss(cell), seeds(MIN_LOSSY_RUNS), stop, &|| {});
     }
 
     /// Makes the missing runs of the selected cells.
@@ -200,7 +221,7 @@ impl Results {
         let points: Vec<_> = self.points.iter_mut().filter(|point| is_selected(&point.cell)).map(Mutex::new).collect();
         let backend = &self.backend;
         let jobs: Vec<(usize, u64)> =
-            seeds.flat_map(|seed| (0..points.len()).map(move |index| (index, seed))).collect();
+            seeds.clone().flat_map(|seed| (0..points.len()).map(move |index| (index, seed))).collect();
         let next_job = AtomicUsize::new(0);
 
         let worker = || {
@@ -227,6 +248,11 @@ impl Results {
                 scope.spawn(worker);
             }
         });
+
+        for point in self.points.iter_mut().filter(|point| is_selected(&point.cell)) {
+            point.runs.sort_by_key(|run| run.seed);
+            self.is_incomplete |= seeds.clone().any(|seed| point.needs_run(seed));
+        }
     }
 
     /// Removes the unmeasured higher rates of each curve that is overloaded at `rate`, and returns their number.
@@ -270,6 +296,15 @@ impl Results {
         part
     }
 
+    /// Says how many runs are behind the findings, and what their margins mean.
+    pub(crate) fn describe_margins(&self) -> String {
+        match self.points.iter().filter(|point| point.holds()).map(|point| point.runs.len()).min() {
+            None => "No point has a valid run".to_owned(),
+            Some(1) => "Single runs give no confidence intervals".to_owned(),
+            Some(runs) => format!("At least {runs} runs per point, with 95% confidence intervals"),
+        }
+    }
+
     /// Returns the runs of all points.
     pub(crate) fn runs(&self) -> impl Iterator<Item = &Run> {
         self.points.iter().flat_map(|point| &point.runs)
@@ -306,3 +341,6 @@ pub(crate) fn build_id() -> String {
     let modified = metadata.modified().ok().and_then(|time| time.duration_since(UNIX_EPOCH).ok());
     format!("{} {:?}", metadata.len(), modified)
 }
+
+const MIN_FAILOVER_RUNS: u64 = 40;
+const MIN_LOSSY_RUNS: u64 = 5;

@@ -16,7 +16,8 @@ use paxos_plot::{Axis, Figure};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Cell, Contender, Costs, Estimate, Measured, Results, Setting, contender, contenders, statistics::statistic,
+    Cell, Contender, Costs, Estimate, Measured, Results, Setting, contender, contenders, numbers::group_digits,
+    statistics::statistic,
 };
 
 pub(crate) use charts::{EXTRA_FIGURE_SUFFIXES, custom_figures, start_throughput_axes_at_zero};
@@ -329,9 +330,9 @@ fn fill_template(template: &str, runs: usize, evaluate: impl Fn(&str) -> Estimat
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Effort {
-    /// Few points and runs. This takes seconds and shows only whether the scenario works.
+    /// Few points and runs. This is enough to show the large differences between protocols.
     Quick,
-    /// Many points and runs. This takes minutes and gives reliable results.
+    /// Many points and runs. This takes several times as long and gives confidence intervals.
     Full,
 }
 
@@ -359,6 +360,14 @@ pub struct Claim {
 impl Claim {
     pub(crate) fn new(statement: impl Into<String>, held: bool, measured_values: impl Into<String>) -> Self {
         Self { says: statement.into(), held, found: measured_values.into() }
+    }
+
+    /// Returns the measured values for display, without the number of runs, which a list of claims states only once.
+    pub(crate) fn measured_values(&self) -> String {
+        match self.found.rsplit_once(" (") {
+            Some((values, run_count)) if run_count.contains(" run") => group_digits(values),
+            _ => group_digits(&self.found),
+        }
     }
 
     /// Appends the number of runs per point to the measured values.

@@ -1,16 +1,9 @@
 //! Formats a scenario's results as a table for the terminal, with warnings about numbers that could mislead. Each row
 //! is a *point*: one protocol with one setting.
 
-use std::collections::BTreeMap;
-
 use crate::{
-    Cell, Estimate, Experiment, Fault, Measured, Metric, Region, Results, mean_of, median,
-    names::{join_non_empty, with_details},
-    percentile_of,
-    remarks::Remark,
-    scope::{Quantity, Scope},
-    statistic,
-    window::MIN_OPERATIONS_FOR_P99,
+    Estimate, Experiment, Fault, Measured, Metric, Region, mean_of, median, numbers::group_digits, percentile_of,
+    scope::Scope, statistic, warnings::Warning,
 };
 
 impl Measured {
@@ -44,7 +37,7 @@ impl Measured {
     }
 
     /// Returns whether an outage lasted until the end of a run.
-    fn stays_down(&self) -> bool {
+    pub(crate) fn stays_down(&self) -> bool {
         let setting = &self.cell.setting;
         let expected_recovery =
             setting.last_failure().map(|at| (at + setting.estimated_failover_time()).saturating_sub(setting.warm_up));
@@ -77,10 +70,11 @@ impl Experiment {
             lines.push(note.into());
         }
 
+        lines.push(String::new());
         lines.extend(self.header_and_rows(from_sending));
         lines.extend(self.detail_lines());
 
-        let shown_warnings = self.results.warnings_in(Scope::Decisive);
+        let shown_warnings: Vec<_> = self.results.warnings_in(Scope::Decisive).iter().map(Warning::in_full).collect();
         let hidden_count = self.warnings().iter().filter(|warning| !shown_warnings.contains(warning)).count();
         lines.extend(shown_warnings);
         if hidden_count > 0 {
@@ -92,40 +86,58 @@ impl Experiment {
         lines.join("\n")
     }
 
+    /// Lists whether each expected result appeared, followed by the points without results and the main warnings.
+    pub fn findings(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        for claim in &self.shown.claims {
+            lines.push(format!(
+                "{:3}  {}: {}",
+                if claim.held { "yes" } else { "no" },
+                claim.says,
+                claim.measured_values()
+            ));
+        }
+        for point in self.results.points.iter().filter(|point| !point.holds()) {
+            lines.push(format!("{}: {}", self.results.row_name(point), point.why_in_short()));
+        }
+
+        lines.push(self.results.describe_margins());
+        lines.extend(self.results.remarks_in(Scope::All).iter().map(Warning::with_example));
+        lines.extend(self.scenario.paper());
+        lines
+    }
+
     /// Returns the header and a row for each point, followed by its margins of error if it has any.
     fn header_and_rows(&self, from_sending: bool) -> Vec<String> {
-        let columns = self.columns();
-        let points = &self.results.points;
-        let name_width =
-            points.iter().map(|point| self.results.row_name(point).chars().count()).fold(MIN_NAME_WIDTH, usize::max);
-        let header: String =
-            columns.iter().map(|(_, heading)| format!("{heading:>0$}", column_width(heading))).collect();
-        let mut lines = vec![format!("\n{:name_width$}{header}", "")];
+        let (statistics, headings): (Vec<_>, Vec<_>) = self.columns().into_iter().unzip();
 
-        for point in points {
-            let name = self.results.row_name(point);
-            if !point.holds() {
-                lines.push(format!("{name:name_width$}  {}", point.why_in_short()));
-                continue;
-            }
-
-            let estimates: Vec<_> = columns
-                .iter()
-                .filter_map(|(statistic, heading)| Some((point.named(statistic, from_sending)?, column_width(heading))))
-                .collect();
-            let format_row = |value_of: fn(&Estimate) -> f64| -> String {
-                estimates.iter().map(|(estimate, width)| format_column(value_of(estimate), *width)).collect()
+        let mut rows = Vec::new();
+        for point in &self.results.points {
+            let estimates: Vec<_> = statistics.iter().filter_map(|name| point.named(name, from_sending)).collect();
+            let format_cells = |value_of: fn(&Estimate) -> f64| {
+                estimates.iter().map(|estimate| format_cell(value_of(estimate), estimate.value)).collect()
             };
 
-            lines.push(format!("{name:name_width$}{}", format_row(|estimate| estimate.value)));
-            if point.has_interval() {
+            let name = self.results.row_name(point);
+            rows.push(Row { name, cells: format_cells(|estimate| estimate.value), reason: point.why_in_short() });
+            if point.holds() && point.has_interval() {
                 // With very few runs, the computed interval is much too narrow.
                 let confidence = if point.runs.len() < 5 { "at least" } else { "95% confidence" };
-                let label = format!("  margin of error ({confidence})");
-                lines.push(format!("{label:name_width$}{}", format_row(Estimate::margin)));
+                let name = format!("  margin of error ({confidence})");
+                rows.push(Row { name, cells: format_cells(Estimate::margin), reason: String::new() });
             }
         }
-        lines
+
+        let lines = align(&[Row::header(&headings)], &rows);
+        if lines[0].len() <= MAX_WIDTH {
+            return lines;
+        }
+
+        // Make the columns narrower by moving the units to a line of their own.
+        let split_unit =
+            |heading: &&'static str| heading.split_at(heading.find(" (").or(heading.find('/')).unwrap_or(0));
+        let (quantities, units): (Vec<_>, Vec<_>) = headings.iter().map(split_unit).unzip();
+        align(&[Row::header(&quantities), Row::header(&units)], &rows)
     }
 
     /// Returns the extra lines for a scenario with overrides: the latency in each region, and the outage in each run.
@@ -177,114 +189,56 @@ impl Experiment {
 
     /// Returns warnings about numbers that could mislead. Each warning lists the points that it applies to.
     pub fn warnings(&self) -> Vec<String> {
-        self.results.warnings_in(Scope::All)
+        self.results.warnings_in(Scope::All).iter().map(Warning::in_full).collect()
     }
 
     /// Returns the warnings about fairness: ignored settings, conditions that contradict a row's name, and limits that
     /// determined a result. A warning that applies to a whole curve names only the curve.
     pub fn remarks(&self) -> Vec<String> {
-        self.results.remarks_in(Scope::All)
+        self.results.remarks_in(Scope::All).iter().map(Warning::in_full).collect()
     }
 }
 
-impl Results {
-    /// Returns the warnings about these points that belong in `scope`.
-    pub(crate) fn warnings_in(&self, scope: Scope<'_>) -> Vec<String> {
-        let has_few_operations =
-            |point: &Measured| point.runs.iter().map(|run| run.latency.len()).sum::<u64>() < MIN_OPERATIONS_FOR_P99;
-        let fails_during_warm_up =
-            |point: &Measured| point.cell.setting.failure_times().any(|at| at < point.cell.setting.warm_up);
+/// A line of the table.
+#[derive(Default)]
+struct Row {
+    name: String,
+    cells: Vec<String>,
+    /// Why the row has no cells, or an empty string if it has some.
+    reason: String,
+}
 
-        let few_operations_message = format!(
-            "With fewer than {MIN_OPERATIONS_FOR_P99} operations, p99 is unreliable (increase --runs or length)"
-        );
-        let shows_outage = scope.shows(&[Quantity::Gap, Quantity::Leaderless]);
-        let still_down_message = if shows_outage {
-            "An outage lasted until the end of a run, so its full length wasn't measured"
-        } else {
-            "The cluster was still unavailable at the end of a run"
-        };
-
-        let warnings: [Warning<'_>; 4] = [
-            ("Overloaded, so the results depend on the run length", &Measured::is_overloaded),
-            (&few_operations_message, &|point| scope.shows(&[Quantity::P99]) && has_few_operations(point)),
-            ("A fault occurred during the warm-up, so part of its outage may not have been measured", &|point| {
-                shows_outage && fails_during_warm_up(point)
-            }),
-            (still_down_message, &Measured::stays_down),
-        ];
-
-        let format_warning = |(text, applies_to): Warning<'_>| {
-            self.format_remarks(&|point| {
-                applies_to(point).then(|| (text.to_owned(), String::new())).into_iter().collect()
-            })
-        };
-        warnings.into_iter().flat_map(format_warning).chain(self.remarks_in(scope)).collect()
-    }
-
-    fn remarks_in(&self, scope: Scope<'_>) -> Vec<String> {
-        self.format_remarks(&|point| self.remarks(point, scope))
-    }
-
-    /// Formats each distinct remark as one line that lists the valid points that it applies to. If that is a whole
-    /// curve, or a curve's whole panel, the line names only the curve or panel.
-    fn format_remarks(&self, remarks_on: &dyn Fn(&Measured) -> Vec<Remark>) -> Vec<String> {
-        let valid_points = self.points.iter().filter(|point| point.holds());
-        let remarks_by_point: Vec<_> = valid_points.map(|point| (point, remarks_on(point))).collect();
-
-        // For each sentence, the curves that it applies to, each with the details of its points.
-        let mut sentences = BTreeMap::<&str, Vec<(String, Vec<String>)>>::new();
-        for (point, remarks) in &remarks_by_point {
-            for remark @ (sentence, point_details) in remarks {
-                let Cell { series, panel, .. } = &point.cell;
-                // The points on the same curve that this remark doesn't apply to.
-                let exceptions = || {
-                    remarks_by_point.iter().filter(|(other, other_remarks)| {
-                        other.cell.series == *series && !other_remarks.contains(remark)
-                    })
-                };
-                let position = if exceptions().next().is_none() {
-                    String::new()
-                } else if exceptions().all(|(other, _)| other.cell.panel != *panel) {
-                    point.cell.display(panel)
-                } else {
-                    self.position_label(point)
-                };
-
-                let curve = point.cell.display(series);
-                let detail = join_non_empty(&[&position, point_details], ": ");
-                let curves = sentences.entry(sentence).or_default();
-                match curves.iter_mut().find(|(listed_curve, _)| *listed_curve == curve) {
-                    Some((_, details)) if details.contains(&detail) => {}
-                    Some((_, details)) => details.push(detail),
-                    None => curves.push((curve, vec![detail])),
-                }
-            }
-        }
-
-        let format_line = |(sentence, curves): (&str, Vec<(String, Vec<String>)>)| {
-            let names: Vec<_> =
-                curves.iter().map(|(curve, details)| with_details(curve, &details.join("; "))).collect();
-            format!("{sentence}. Applies to {}", names.join("; "))
-        };
-        sentences.into_iter().map(format_line).collect()
+impl Row {
+    fn header(headings: &[&str]) -> Self {
+        Self { cells: headings.iter().map(|heading| heading.trim().to_owned()).collect(), ..Self::default() }
     }
 }
 
-/// A warning's text, and a predicate for the points that it applies to.
-type Warning<'a> = (&'a str, &'a dyn Fn(&Measured) -> bool);
+/// Formats the rows with each column as narrow as its contents allow.
+fn align(header: &[Row], body: &[Row]) -> Vec<String> {
+    let rows = || header.iter().chain(body);
+    let name_width = rows().map(|row| row.name.chars().count()).fold(0, usize::max);
+    let width_of = |column: usize| {
+        rows().filter_map(|row| row.cells.get(column)).map(|cell| cell.chars().count()).fold(0, usize::max)
+    };
 
-/// Right-aligns a number in its column. A number that isn't finite is shown as a dash.
-fn format_column(number: f64, width: usize) -> String {
-    if number.is_finite() { format!("{number:>width$.2}") } else { format!("{:>width$}", "–") }
+    let mut lines = Vec::new();
+    for Row { name, cells, reason } in rows() {
+        let cells: Vec<_> =
+            cells.iter().enumerate().map(|(column, cell)| format!("{cell:>0$}", width_of(column))).collect();
+        lines.push(format!("{name:name_width$}  {}{reason}", cells.join("  ")));
+    }
+    lines
 }
 
-fn column_width(heading: &str) -> usize {
-    heading.len().max(11) + 2
+/// Formats a value or its margin with the precision that suits `value`. A number that isn't finite is shown as a dash.
+fn format_cell(number: f64, value: f64) -> String {
+    let decimals = if value < 100.0 { 2 } else { 0 };
+    if number.is_finite() { group_digits(&format!("{number:.decimals$}")) } else { "–".to_owned() }
 }
 
-/// The minimum width of the column with the row names, in characters.
-const MIN_NAME_WIDTH: usize = 44;
+/// The width that a table should stay within, in characters.
+const MAX_WIDTH: usize = 120;
 /// With at least this many runs, a table shows the 99th percentile of their gaps instead of listing each one.
 const MIN_RUNS_FOR_GAP_P99: usize = 100;
 /// If a smaller percentage of operations completes in time, they are arriving faster than the store can serve them.

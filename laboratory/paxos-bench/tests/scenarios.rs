@@ -12,9 +12,10 @@ use std::{
 };
 
 use paxos_bench::{
-    Backend, Cell, Claim, Effort, Experiment, Results, Scenario, contender, contenders, scenario, scenarios, statistic,
+    Backend, Cell, Claim, Effort, Experiment, Results, Scenario, contender, contenders, report, scenario, scenarios,
+    statistic,
 };
-use paxos_plot::Figure;
+use paxos_plot::{Figure, Table};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -24,6 +25,7 @@ fn measure(cells: Vec<Cell>, seeds: u64) -> Results {
     let is_full_scenario = true;
     let mut results = Results::new(cells, Backend::Simulator, seeds, is_full_scenario, " --quick");
     results.measure(0..seeds, &AtomicBool::new(false), &|| {});
+    results.repeat_noisy_points(0, &AtomicBool::new(false));
     results
 }
 
@@ -43,14 +45,15 @@ fn point_names_are_unique() {
 }
 
 /// The names of the book's figures that come from the simulator, separated by spaces.
-const BOOK_FIGURES: &str = "rate-3 regions conflict egalitarian egalitarian-tail slow crash-leader crash-timeline \
+const BOOK_FIGURES: &str = "rate-3 regions conflict egalitarian egalitarian-tail slow crash-leader hot skew payload \
+                            loss-throughput \
                             partial zones-gone elections-randomness elections-length elections-randomness-paper \
                             elections-length-paper elections-wide-area quorums-paper quorums-busy quorums-crashes";
 
 /// The scenarios whose quick form has too few points or runs for the book's figures, each with its first panel,
 /// which those figures show.
-const FULL_PANELS: [(&str, &str); 4] =
-    [("conflict", ""), ("egalitarian", ""), ("slow", ""), ("crash", "leader crashes")];
+const FULL_PANELS: [(&str, &str); 5] =
+    [("rate", "3 nodes"), ("conflict", ""), ("egalitarian", ""), ("slow", ""), ("crash", "leader crashes")];
 
 /// Draws a scenario's figures for one panel as `bench reproduce` does without `--quick`.
 fn full_figures(scenario: &'static Scenario, panel: &str) -> Vec<Figure> {
@@ -83,8 +86,8 @@ fn setup_warnings(figure: &str, text: &str) -> Vec<&'static str> {
         warnings.extend(["No steady state", "Overloaded"]);
     }
 
-    // This one is about proposers that pre-empt each other. Their backoff and their number are part of that effect.
-    if figure == "conflict" {
+    // These are about proposers that pre-empt each other. Their backoff and their number are part of that effect.
+    if ["conflict", "skew"].contains(&figure) {
         warnings.retain(|warning| *warning != "The result depends on");
         if !text.contains("pipeline=") && !text.contains("clients=") {
             warnings.retain(|warning| *warning != "by a benchmark setting");
@@ -195,6 +198,32 @@ fn section_ending_with<'a>(page: &'a str, checksum_line: &str) -> Option<&'a str
     Some(&text_before[heading_start..])
 }
 
+fn summary_table(experiments: &[Experiment]) -> Table {
+    report(experiments, Vec::new(), &[]).summary().expect("a summary").tables[0].clone()
+}
+
+/// Returns the text of `numbers.md`, with the summary of these results as its table.
+fn with_current_summary(experiments: &[Experiment]) -> String {
+    let Table { head, rows, .. } = summary_table(experiments);
+    let protocols = &head[2..head.len() - 2];
+    let mut table =
+        format!("| situation | {} | why |\n|---|{}---|\n", protocols.join(" | "), "--:|".repeat(protocols.len()));
+    for row in &rows {
+        let [name, measure, results @ .., reason, figure] = row.as_slice() else { panic!("{row:?}") };
+        let embolden = |result: &String| {
+            result.split_once('*').map_or(result.clone(), |(value, mark)| format!("**{value}**{mark}"))
+        };
+        let results: Vec<_> = results.iter().map(embolden).collect();
+        table += &format!("| [{name}](figures/{figure}.svg) ({measure}) | {} | {reason} |\n", results.join(" | "));
+    }
+
+    let page = fs::read_to_string(book_path("numbers.md")).expect("the page");
+    let [start, end] = ["<!-- measured -->", "<!-- end of measured -->"];
+    let (before, _) = page.split_once(start).expect("the start of the table");
+    let (_, after) = page.split_once(end).expect("the end of the table");
+    format!("{before}{start}\n\n{table}\n{end}{after}")
+}
+
 /// The scenarios that run by default. All of them run with `PAXOS_FULL=1`, which the long checks set.
 const DEFAULT_SCENARIOS: [&str; 5] = ["crash", "members", "partial", "slow", "zones"];
 
@@ -202,6 +231,7 @@ const DEFAULT_SCENARIOS: [&str; 5] = ["crash", "members", "partial", "slow", "zo
 fn expected_results_hold_and_match_the_book() {
     let mut failures = Vec::new();
     let mut figures_checked = 0;
+    let mut experiments = Vec::new();
     let mut page = PAGE_INTRODUCTION.to_owned();
     let old_page = fs::read_to_string(book_path("expected.md")).unwrap_or_default();
     let runs_all_scenarios = is_updating() || env::var_os("PAXOS_FULL").is_some();
@@ -213,10 +243,11 @@ fn expected_results_hold_and_match_the_book() {
 
         // Trial runs without the benchmark's own limits add warnings to a figure, as they do in `bench reproduce`.
         let full_panel = FULL_PANELS.into_iter().find(|(name, _)| *name == scenario.name);
-        if full_panel.is_none() && scenario.figures().any(is_in_book) {
+        if (runs_all_scenarios || full_panel.is_none()) && scenario.figures().any(is_in_book) {
             results.try_without_limits(&AtomicBool::new(false));
         }
 
+        experiments.push(Experiment::new(scenario, results.clone()));
         let (text, figures) = render_section(scenario, results.clone(), &mut failures);
         assert!(figures.iter().all(|figure| scenario.figures().any(|name| name == figure.name)), "{}", scenario.name);
         for Figure { name, notes, .. } in figures.iter().filter(|_| scenario.name != "custom") {
@@ -250,6 +281,12 @@ fn expected_results_hold_and_match_the_book() {
 
     if runs_all_scenarios {
         check_book_file("expected.md", &page, &mut failures);
+        check_book_file("numbers.md", &with_current_summary(&experiments), &mut failures);
+    }
+
+    // A row of the summary has its reason only if the expected protocols won.
+    for row in summary_table(&experiments).rows.iter().filter(|row| row.iter().any(String::is_empty)) {
+        failures.push(format!("the summary has unexpected winners: {row:?}"));
     }
 
     assert!(failures.is_empty(), "{failures:#?}");

@@ -20,7 +20,7 @@ use serde_json::json;
 
 use planning::{Plan, plan};
 use reports::{Baseline, ReportDirectory};
-use summary::{exit_code, print_summary, to_json};
+use summary::{exit_code, print_findings, print_status, to_json};
 
 /// Runs the `bench` command and returns its exit code.
 ///
@@ -125,8 +125,8 @@ fn list_scenarios_and_protocols(as_json: bool) {
 fn run_scenarios(flags: &Run) -> anyhow::Result<ExitCode> {
     let options = &flags.how;
     let named_scenarios: Vec<_> = flags.scenarios.iter().map(|name| find_scenario(name)).collect();
-    let selected: Vec<&Scenario> =
-        if named_scenarios.is_empty() { scenarios().iter().collect() } else { named_scenarios };
+    let runs_all = named_scenarios.is_empty();
+    let selected = if runs_all { planning::cheapest_first() } else { named_scenarios };
     let protocols = flags.protocols.as_deref().map(find_protocols).filter(|contenders| !contenders.is_empty());
 
     // Validate the options for every scenario before the first run starts.
@@ -137,20 +137,40 @@ fn run_scenarios(flags: &Run) -> anyhow::Result<ExitCode> {
     let data_directory = planning::data_directory(options).unwrap_or_else(|| flags.out.clone());
     let report_directory = ReportDirectory::open(&flags.out, data_directory)?;
 
-    let Measurements { experiments, conditions, was_interrupted, save_result } =
-        measure_scenarios(plans, options, Some(&report_directory), baseline.as_ref(), print_summary)?;
-
     let report_path = flags.out.join("report.html");
+    if !options.json && plans.len() > 1 {
+        say(format!("Running {} scenarios. {} is updated after each one.\n", plans.len(), report_path.display()));
+    }
+
+    let print = if runs_all { print_status } else { print_findings };
+    let Measurements { mut experiments, conditions, was_interrupted, save_result } =
+        measure_scenarios(plans, options, Some(&report_directory), baseline.as_ref(), print)?;
+    if runs_all {
+        // Scripts get the scenarios in the order of the report.
+        experiments
+            .sort_by_key(|experiment| scenarios().iter().position(|listed| listed.name == experiment.scenario.name));
+    }
+
+    let report = paxos_bench::report(&experiments, Vec::new(), &conditions);
     if options.json {
         let from_sending = false;
         let scenarios: Vec<_> =
             experiments.iter().map(|experiment| to_json(experiment, from_sending, baseline.as_ref())).collect();
         let report_path = save_result.is_ok().then(|| report_path.display().to_string());
         let stopped = was_interrupted || save_result.is_err();
-        say(json!({ "report": report_path, "valid": conditions, "scenarios": scenarios, "stopped": stopped }));
+        say(json!({
+            "report": report_path,
+            "valid": conditions,
+            "scenarios": scenarios,
+            "stopped": stopped,
+            "summary": report.summary().and_then(|section| section.tables.first()),
+        }));
     } else if save_result.is_ok() {
         for condition in conditions.iter().filter(|condition| !condition.held) {
             say(format_args!("Condition not met: {}: {}", condition.says, condition.found));
+        }
+        if let Some(section) = report.summary() {
+            say(format!("\n{}", paxos_plot::summary::text(section)));
         }
         say(format!("\nWrote the report to {}. Its data files are in the same directory.", report_path.display()));
     }
@@ -187,7 +207,8 @@ fn measure_scenarios(
     let mut conditions = Vec::new();
     let mut save_result = Ok(());
 
-    for planned in plans {
+    let mut remaining = plans.into_iter();
+    while let Some(planned) = remaining.next() {
         let archive = report_directory.map(|directory| &directory.archive);
         let experiment = planning::execute(planned, options, archive, &stop);
         if let Some(archive) = archive {
@@ -205,7 +226,7 @@ fn measure_scenarios(
         if let Some(directory) = report_directory
             && save_result.is_ok()
         {
-            match directory.write_report(&experiments) {
+            match directory.write_report(&experiments, remaining.as_slice()) {
                 Ok(latest) => conditions = latest,
                 Err(error) => save_result = Err(error),
             }

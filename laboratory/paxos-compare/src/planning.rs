@@ -10,13 +10,24 @@ use std::{
 use anyhow::Context as _;
 use clap::ValueEnum as _;
 use paxos_bench::{
-    Archive, Backend, Cell, Contender, Effort, Experiment, Processes, Results, Scenario, changed_points,
+    Archive, Backend, Cell, Contender, Effort, Experiment, Processes, Results, Scenario, changed_points, scenarios,
 };
 use paxos_quick::{
     flags::bench::{Environment, ScenarioOptions},
     output::{invalid, on_stderr},
     progress::bar,
 };
+
+/// The scenarios that take longest to measure or to add to the report, in the order in which they run.
+const COSTLY_SCENARIOS: [&str; 9] =
+    ["payload", "disk", "hot", "rate", "crash", "quorums", "outage", "elections", "machine"];
+
+/// Returns all scenarios with the costly ones last, so that there is soon a report to read.
+pub(super) fn cheapest_first() -> Vec<&'static Scenario> {
+    let mut ordered = Vec::from_iter(scenarios());
+    ordered.sort_by_key(|scenario| COSTLY_SCENARIOS.iter().position(|name| *name == scenario.name));
+    ordered
+}
 
 /// Returns the directory in which node processes keep their data, or `None` if `--not-durable` requires an in-memory
 /// file system and the machine has none.
@@ -117,6 +128,7 @@ pub(super) fn execute(
     }
 
     results.measure(seeds, stop, &|| progress.inc(1));
+    results.repeat_noisy_points(options.first_seed, stop);
     // Trial runs show whether one of the benchmark's own limits or defaults has determined a result.
     results.try_without_limits(stop);
     progress.finish_and_clear();

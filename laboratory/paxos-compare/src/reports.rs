@@ -3,9 +3,11 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
-use paxos_bench::{Archive, Claim, Difference, Experiment, Measured, Pulse, changes, report, validity};
+use paxos_bench::{Archive, Claim, Difference, Experiment, Measured, Pulse, Shown, changes, report, validity};
 use paxos_quick::output::{on_stderr, say};
 use serde_json::{Value, json};
+
+use super::planning::Plan;
 
 /// The minimum width of the column with the row names, in characters.
 const MIN_NAME_WIDTH: usize = 44;
@@ -40,13 +42,21 @@ impl ReportDirectory {
 
     /// Writes a report that covers all the results in this directory, including those of earlier commands. Returns the
     /// validity conditions for the `current` command's results, such as whether the machine's speed stayed the same.
-    pub(super) fn write_report(&self, current: &[Experiment]) -> anyhow::Result<Vec<Claim>> {
+    ///
+    /// The report lists the `remaining` scenarios as unfinished, because the command may be killed before it runs them.
+    pub(super) fn write_report(&self, current: &[Experiment], remaining: &[Plan]) -> anyhow::Result<Vec<Claim>> {
         let speed_after = Pulse::take(&self.data_directory);
         let write_error = || format!("cannot write to {}", self.path.display());
         let _lock = self.archive.lock().with_context(write_error)?;
         let saved_experiments = self.archive.all(warn_unreadable);
 
-        let conditions = validity(current, &self.speed_before, &speed_after);
+        let mut requested = current.to_vec();
+        for (scenario, results) in remaining {
+            let shown = Shown { figures: Vec::new(), claims: Vec::new() };
+            requested.push(Experiment { scenario, results: results.clone(), shown });
+        }
+
+        let conditions = validity(&requested, &self.speed_before, &speed_after);
         let mut report = report(&saved_experiments, paxos_bench::facts_of(paxos_quick::version::commit()), &conditions);
 
         let is_earlier =

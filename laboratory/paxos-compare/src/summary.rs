@@ -14,7 +14,7 @@ const LEGEND: &str = "Columns: median, p90 and p99 are latencies. messages/op an
                       and none got a reply.";
 
 /// Prints whether each of the scenario's expected results held, followed by any invalid points and warnings.
-pub(super) fn print_summary(experiment: &Experiment) {
+pub(super) fn print_findings(experiment: &Experiment) {
     say(format!("{}: {}", experiment.scenario.name, experiment.scenario.title));
 
     // A scenario that the user has modified has no expected results, so print its measurements instead.
@@ -25,18 +25,30 @@ pub(super) fn print_summary(experiment: &Experiment) {
         return;
     }
 
-    if let Some(paper) = experiment.scenario.paper() {
-        say(format!("  {paper}"));
+    for line in experiment.findings() {
+        say(format!("  {line}"));
     }
-    for Claim { says: statement, held, found: measured_values } in &experiment.shown.claims {
-        say(format!("  {:3}  {statement}: {measured_values}", if *held { "yes" } else { "no" }));
-    }
+}
 
-    for point in experiment.results.points.iter().filter(|point| !point.holds()) {
-        say(format!("  {}: {}", experiment.results.row_name(point), point.why_in_short()));
+/// Prints one line for a scenario, followed by its failures.
+pub(super) fn print_status(Experiment { scenario, results, shown }: &Experiment) {
+    let points = &results.points;
+    let valid_count = points.iter().filter(|point| point.holds()).count();
+    let confirmed = shown.claims.iter().filter(|claim| claim.held).count();
+
+    let status = if shown.claims.is_empty() {
+        format!("{valid_count} of {} points measured", points.len())
+    } else {
+        format!("{confirmed} of {} results as expected", shown.claims.len())
+    };
+    say(format!("{:13} {:38} {status}", scenario.name, scenario.title));
+
+    for claim in shown.claims.iter().filter(|claim| !claim.held) {
+        say(format!("  no   {}: {}", claim.says, claim.found));
     }
-    for remark in experiment.remarks() {
-        say(format!("  {remark}"));
+    // After Ctrl-C, the points that never ran aren't failures.
+    for point in points.iter().filter(|point| point.is_void() && (point.missing.is_some() || !point.runs.is_empty())) {
+        say(format!("  {}: {}", results.row_name(point), point.why_in_short()));
     }
 }
 

@@ -80,7 +80,7 @@ impl Canvas {
     }
 
     /// Appends text below the existing content, anchored at `x` and wrapped to `max_width`. Some classes are bold, so
-    /// all text is wrapped as if it were bold.
+    /// all text except notes is wrapped as if it were bold.
     pub(crate) fn wrapped_text(
         &mut self,
         class: &str,
@@ -89,7 +89,8 @@ impl Canvas {
         (x, anchor): (f64, Anchor),
         max_width: f64,
     ) {
-        for line in wrap(text, font_size, max_width / BOLD_FACTOR) {
+        let max_width = if class == "note" { max_width } else { max_width / BOLD_FACTOR };
+        for line in wrap(text, font_size, max_width) {
             self.height += font_size * LINE_SPACING;
             self.text(class, (x, self.height - font_size * BASELINE_OFFSET), anchor, &line);
         }

@@ -61,12 +61,7 @@ pub(crate) fn draw(canvas: &mut Canvas, chart: &Curves) -> usize {
 
     draw_legend(canvas, &chart.curves);
     if cover_counts.iter().any(|count| *count > 0) {
-        let note = if chart.curves.iter().all(|curve| !line_class(curve).ends_with("dots")) {
-            "Where lines coincide, the line behind is drawn wider."
-        } else {
-            "Where markers coincide, the marker behind is drawn larger."
-        };
-        canvas.paragraph("note", SMALL_FONT, note);
+        canvas.paragraph("note", SMALL_FONT, "Where lines coincide, the line behind is drawn wider.");
     }
 
     omitted_points.len() + omitted_intervals.iter().sum::<usize>()

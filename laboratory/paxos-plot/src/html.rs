@@ -2,7 +2,7 @@
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
-use crate::{Chart, Figure, Report, Section, Table, palette::styles, svg::strip_control_characters};
+use crate::{Chart, Figure, Report, Section, Table, palette::styles, summary, svg::strip_control_characters};
 
 impl Report {
     /// Renders the report as a single HTML file. The file contains all its styles and figures, and needs neither
@@ -21,13 +21,21 @@ impl Report {
                     div class="page" {
                         header {
                             h1 { (self.title) }
-                            div class="lead" { @for text in &self.lead { p { (text) } } }
-                            @if !self.facts.is_empty() {
-                                dl { @for (name, value) in &self.facts { dt { (name) } dd { (value) } } }
-                            }
+                            @for text in &self.lead { p.warning[text.starts_with("Warning: ")] { (text) } }
+                            @if let Some(section) = self.summary() { (summary::render(section)) }
                         }
                         (render_contents(&self.sections))
-                        main { @for section in &self.sections { (render_section(section)) } }
+                        main {
+                            @for section in &self.sections {
+                                @if section.name != summary::SECTION_NAME { (render_section(section)) }
+                            }
+                            @if !self.facts.is_empty() {
+                                details class="appendix" {
+                                    summary { h2 { "Program and machine" } }
+                                    dl { @for (name, value) in &self.facts { dt { (name) } dd { (value) } } }
+                                }
+                            }
+                        }
                     }
                 }
             }
@@ -42,21 +50,41 @@ fn render_contents(sections: &[Section]) -> Markup {
     let figure_list =
         |figures: &[Figure]| html! { ul { @for figure in figures { li { (link(&figure.name, &figure.title)) } } } };
     let entry = |Section { name, heading, figures, .. }: &Section| {
-        html! { li { (link(name, heading)) @if !figures.is_empty() { (figure_list(figures)) } } }
+        html! { li { (link(name, heading)) @if figures.len() > 1 { (figure_list(figures)) } } }
     };
 
     html! { nav aria-label="Contents" { ul { @for section in sections { (entry(section)) } } } }
 }
 
+/// Renders a section in the order that [`Section`] describes.
 fn render_section(section: &Section) -> Markup {
+    let (failures, findings): (Vec<_>, Vec<_>) = section.tables.iter().partition(|table| has_failure(table));
+    let (question, caveats) = section.text.split_at(section.text.len().min(1));
+
     html! {
         section id=(anchor_id(&section.name)) {
-            h2 { (section.heading) }
-            @for text in &section.text { p { (text) } }
-            @for table in &section.tables { (render_table(table)) }
-            @for figure in &section.figures { (render_figure(figure)) }
+            @if section.figures.is_empty() {
+                details class="appendix" open[!failures.is_empty()] {
+                    summary { h2 { (section.heading) } }
+                    @for text in &section.text { p { (text) } }
+                    @for table in &section.tables { (render_table(table)) }
+                }
+            } @else {
+                h2 { (section.heading) }
+                @for text in question { p { (text) } }
+                @for table in failures { (render_table(table)) }
+                @for figure in &section.figures { (render_figure(figure)) }
+                @for table in findings { (render_table(table)) }
+                @if !caveats.is_empty() {
+                    details { summary { "Background and all warnings" } @for text in caveats { p { (text) } } }
+                }
+            }
         }
     }
+}
+
+fn has_failure(table: &Table) -> bool {
+    table.rows.iter().flatten().any(|cell| matches!(verdict_class(cell), Some("no" | "void")))
 }
 
 /// Renders a figure with its caption, followed by a collapsed section with its data.
@@ -74,11 +102,11 @@ fn render_figure(figure: &Figure) -> Markup {
                 h3 { a href=(format!("#{anchor}")) { (figure.title) } }
                 p { (figure.says) }
                 (figure.inline_svgs())
-                figcaption { @for note in &figure.notes { p { (note) } } }
-                @if !figure.command.is_empty() { pre { code { (figure.command) } } }
+                figcaption { (figure.notes.join(" ")) }
             }
             details {
-                summary { "Data for this figure" }
+                summary { "Command and data for this figure" }
+                @if !figure.command.is_empty() { pre { code { (figure.command) } } }
                 div class={ "data " (chart_class) } { @for table in &tables { (render_table(table)) } }
             }
         }

@@ -34,6 +34,7 @@ mod figure;
 mod report;
 
 mod html;
+pub mod summary;
 mod svg;
 
 mod bars;

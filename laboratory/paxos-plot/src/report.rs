@@ -12,7 +12,7 @@ use crate::Figure;
 pub struct Report {
     /// The report's title.
     pub title: String,
-    /// The opening paragraphs, which state the main results.
+    /// The opening paragraphs, which precede the [summary](crate::summary). Start one with `Warning: ` to colour it.
     pub lead: Vec<String>,
     /// The conditions of the measurement, such as the machine, load, seeds and commit, as pairs of a name and a value.
     pub facts: Vec<(String, String)>,
@@ -21,17 +21,19 @@ pub struct Report {
 }
 
 /// A section of a report.
+///
+/// A section without figures is collapsed, unless one of its tables has a failure (the verdict `no` or `void`).
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Section {
     /// The identifier used for the section's HTML anchor, such as "latency".
     pub name: String,
     /// The heading, which also appears in the table of contents.
     pub heading: String,
-    /// The paragraphs below the heading.
+    /// The paragraphs. The first introduces the figures, and the others are collapsed at the end of the section.
     pub text: Vec<String>,
-    /// The tables, which follow the text.
+    /// The tables, which follow the figures unless they have a failure.
     pub tables: Vec<Table>,
-    /// The figures, which follow the tables.
+    /// The figures.
     pub figures: Vec<Figure>,
 }
 

@@ -5,6 +5,7 @@
 //! places:
 //!
 //! - a `console` block, an excerpt or a plot on the same page, which tests compare with the program's output;
+//! - a table between `<!-- measured -->` and `<!-- end of measured -->`, which the benchmark's tests write;
 //! - a generated page or the page of measurements, if the figure's paragraph links to it;
 //! - `docs/given.txt`, if it is not a result.
 
@@ -65,7 +66,10 @@ fn find_unsourced_figures(page: &TextFile, files: &[TextFile]) -> BTreeSet<Strin
     let authored_text = without_excerpts(&page.text);
     let code_blocks = page.text.split("```").skip(1).step_by(2);
     let checked_blocks = code_blocks.filter(|block| block.starts_with("console") || !authored_text.contains(block));
+    let measured_tables =
+        page.text.split("<!-- measured -->").skip(1).filter_map(|rest| rest.split_once("<!-- end of measured -->"));
     let page_sources: BTreeSet<&str> = checked_blocks
+        .chain(measured_tables.map(|(table, _)| table))
         .flat_map(split_words)
         .chain(words_in_linked_files(&authored_text, |file| file.path.ends_with(".svg")))
         .collect();

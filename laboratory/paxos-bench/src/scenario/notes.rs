@@ -1,14 +1,11 @@
 //! Writes the notes that appear below a figure.
 //!
 //! Readers copy a figure without its table, so it needs its own warnings. Its notes are derived only from what it
-//! draws: its points, their runs and the quantities on its axes.
+//! draws: its points, their runs and the quantities on its axes. They are brief, because the report has the details.
 
 use paxos_plot::{Chart, Figure};
 
-use crate::{
-    Measured, Results,
-    scope::{Quantity, Scope},
-};
+use crate::{Measured, Results, scope::Quantity};
 
 /// Adds the display names and notes to a figure that plots the quantities in `plotted` for all the points and runs in
 /// `drawn`.
@@ -21,7 +18,7 @@ pub(super) fn annotate(mut figure: Figure, mut drawn: Results, plotted: &[Quanti
     }
     drawn.apply_display_names(&mut figure.chart);
 
-    let warnings = drawn.warnings_in(Scope::Figure(plotted)).into_iter().map(|warning| format!("{warning}."));
+    let warnings = drawn.figure_warnings(plotted).into_iter();
     // The command below the figure shows the changed settings, but not the lines of a schedule.
     let faults = drawn.setup().into_iter().filter(|line| line.starts_with("Faults"));
     let run_description = describe_runs(&drawn, &figure.chart);
@@ -38,7 +35,7 @@ fn describe_runs(drawn: &Results, chart: &Chart) -> Option<String> {
     let max_runs = valid_points().map(|point| point.runs.len()).max()?;
     let first_seed = valid_points().flat_map(|point| &point.runs).map(|run| run.seed).min()?;
     if max_runs == 1 {
-        return Some(format!("One run per point (seed {first_seed}), so the variation between runs isn't shown."));
+        return Some(format!("One run per point (seed {first_seed})."));
     }
 
     let run_count = if min_runs == max_runs { min_runs.to_string() } else { format!("{min_runs} to {max_runs}") };
@@ -47,16 +44,16 @@ fn describe_runs(drawn: &Results, chart: &Chart) -> Option<String> {
     } else if has_intervals(chart) {
         // Whether a curve gets a band depends on the width at which the figure is drawn, which isn't known yet.
         let marks = match chart {
-            Chart::Curves(_) => "Error bars (or shaded bands, where points are dense)",
+            Chart::Curves(_) => "Error bars or bands",
             Chart::Bars(_) => "Error bars",
         };
         // With five runs, a 95% interval contains the true mean in about 82 of 100 cases, and with ten runs in 90.
-        let caveat = if min_runs < 20 { ", and are too narrow with so few runs" } else { "" };
-        format!(" {marks} are 95% confidence intervals bootstrapped over runs{caveat}.")
+        let caveat = if min_runs < 20 { " (too narrow with so few runs)" } else { "" };
+        format!(" {marks} are 95% confidence intervals{caveat}.")
     } else {
         String::new()
     };
-    Some(format!("{run_count} runs per point, starting at seed {first_seed}.{spread}"))
+    Some(format!("{run_count} runs per point, from seed {first_seed}.{spread}"))
 }
 
 fn has_intervals(chart: &Chart) -> bool {

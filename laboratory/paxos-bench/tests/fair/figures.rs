@@ -66,7 +66,7 @@ fn figure_omits_warnings_about_points_that_it_does_not_draw() {
     let zone_failure_notes = figure_notes(&experiment, "zones-gone");
 
     assert!(
-        zone_failure_notes.contains("at the end of a run. Applies to Flexible Paxos, phase-2 quorum of 2.\n"),
+        zone_failure_notes.contains("at the end of a run: Flexible Paxos, phase-2 quorum of 2.\n"),
         "{zone_failure_notes}"
     );
 

@@ -10,6 +10,7 @@ mod derived_times;
 mod figures;
 mod ignored;
 mod interrupted;
+mod presentation;
 mod scenarios;
 
 use std::sync::atomic::AtomicBool;

@@ -1,0 +1,210 @@
+//! Builds the summary table, which shows the best protocols in each of a few situations.
+//!
+//! `summary/situations.rs` defines the rows. A row appears only if its scenario was simulated to the end, with its own
+//! settings and at least two protocols, because its name would otherwise misdescribe the runs.
+
+mod situations;
+
+use paxos_plot::{
+    Section, Table,
+    summary::{BEST_MARK, SECTION_NAME, WARNING_MARK},
+};
+
+use self::situations::{SITUATIONS, Situation};
+use crate::{
+    Contender, Estimate, Experiment, Measured, Results,
+    numbers::format_rounded,
+    remarks::{NO_LEADER_MESSAGE, ONE_NODE_MESSAGE, UNSTEADY_MESSAGE},
+    scope::{Quantity, Scope},
+    statistic,
+    warnings::OVERLOADED_MESSAGE,
+};
+
+/// Returns the report's summary, or `None` if no situation applies to these results.
+pub(crate) fn summary(experiments: &[Experiment]) -> Option<Section> {
+    let rows: Vec<Row> = SITUATIONS.iter().filter_map(|situation| Row::new(situation, experiments)).collect();
+    if rows.is_empty() {
+        return None;
+    }
+
+    let mut columns: Vec<&Contender> = Vec::new();
+    for entry in rows.iter().flat_map(|row| &row.entries) {
+        if columns.iter().all(|column| column.name != entry.protocol.name) {
+            columns.push(entry.protocol);
+        }
+    }
+    columns.sort_by_key(|protocol| main_column(protocol).unwrap_or(usize::MAX));
+
+    let mut head = vec!["situation".to_owned(), "measure".to_owned()];
+    head.extend(columns.iter().map(|protocol| heading(protocol).to_owned()));
+    head.extend(["why".to_owned(), "figure".to_owned()]);
+    let table = Table { caption: String::new(), head, rows: rows.iter().map(|row| row.cells(&columns)).collect() };
+
+    let mut note = "These are simulations of our implementations.".to_owned();
+    if columns.iter().any(|protocol| protocol.orders_by_key()) {
+        note += " CASPaxos and EPaxos have no leader.";
+    }
+    if columns.iter().any(|protocol| ["basic", "fast"].contains(&protocol.name)) {
+        note += "\nThe clients of Basic and Fast Paxos all start at one proposer, except where a node crashes.";
+    }
+    let text = [note].into_iter().chain(rows.iter().flat_map(Row::warnings)).collect();
+
+    let heading = "Which protocol is best, and when?".to_owned();
+    Some(Section { name: SECTION_NAME.into(), heading, text, tables: vec![table], figures: Vec::new() })
+}
+
+/// The results in one situation.
+struct Row {
+    situation: &'static Situation,
+    entries: Vec<Entry>,
+    has_enough_runs: bool,
+}
+
+/// One protocol's result in a situation.
+struct Entry {
+    protocol: &'static Contender,
+    /// The measurement, or the word to show in place of one that can't be ranked.
+    result: Result<Estimate, &'static str>,
+    runs: usize,
+    warnings: Vec<String>,
+}
+
+impl Row {
+    fn new(situation: &'static Situation, experiments: &[Experiment]) -> Option<Self> {
+        let Experiment { results, .. } =
+            experiments.iter().find(|experiment| experiment.scenario.name == situation.scenario)?;
+        if results.is_incomplete || results.backend.is_real() || !results.overrides().is_empty() {
+            return None;
+        }
+
+        // A protocol's first curve is its ordinary one. Variants get a column only if the user asked for them.
+        let panel = results.panel(situation.panel);
+        let curves = panel.distinct_by(|cell| cell.contender.name);
+        let curves = curves.filter(|cell| !results.whole || main_column(cell.contender).is_some());
+        let entries: Vec<_> = curves.filter_map(|cell| Entry::new(situation, &panel, &cell.series)).collect();
+
+        let has_enough_runs = entries.iter().all(|entry| entry.result.is_err() || entry.runs >= situation.min_runs);
+        (entries.len() > 1).then_some(Self { situation, entries, has_enough_runs })
+    }
+
+    /// Returns the names of the protocols that no other protocol clearly beats.
+    fn winners(&self) -> Vec<&str> {
+        let estimates = || self.entries.iter().filter_map(|entry| entry.result.ok());
+        let is_unbeaten = |estimate| estimates().all(|other| !self.situation.clearly_beats(other, estimate));
+        let winners = self.entries.iter().filter(|entry| self.has_enough_runs && entry.result.is_ok_and(is_unbeaten));
+        winners.map(|entry| entry.protocol.name).collect()
+    }
+
+    fn cells(&self, columns: &[&Contender]) -> Vec<String> {
+        let Situation { name, measure, expected_winners, reason, figure, .. } = *self.situation;
+        let direction = if self.situation.is_throughput() { "higher" } else { "lower" };
+        let winners = self.winners();
+
+        let mut cells = vec![name.to_owned(), format!("{measure}; {direction} is better")];
+        for column in columns {
+            let entry = self.entries.iter().find(|entry| entry.protocol.name == column.name);
+            cells.push(entry.map_or_else(|| "–".to_owned(), |entry| entry.format(winners.contains(&column.name))));
+        }
+
+        // The reason was written for one outcome, so it mustn't appear beside another.
+        let is_as_expected =
+            winners.len() == expected_winners.len() && winners.iter().all(|name| expected_winners.contains(name));
+        let reason = if !self.has_enough_runs {
+            "There are too few runs to rank the protocols."
+        } else if is_as_expected {
+            reason
+        } else {
+            ""
+        };
+        cells.extend([reason.to_owned(), figure.to_owned()]);
+        cells
+    }
+
+    fn warnings(&self) -> impl Iterator<Item = String> {
+        let entries = self.entries.iter().filter(|entry| !entry.warnings.is_empty());
+        entries.map(|entry| {
+            format!("{} ({}): {}.", heading(entry.protocol), self.situation.name, entry.warnings.join(". "))
+        })
+    }
+}
+
+impl Entry {
+    /// Reads the result from the curve called `series`. Returns `None` if it wasn't measured.
+    fn new(situation: &Situation, panel: &Results, series: &str) -> Option<Self> {
+        let is_candidate =
+            |point: &&Measured| point.cell.series == series && situation.position.is_none_or(|x| x == point.cell.x);
+        let points: Vec<_> = panel.points.iter().filter(is_candidate).collect();
+        let protocol = points.first()?.cell.contender;
+        if points.iter().any(|point| point.is_unmeasured()) {
+            return None;
+        }
+        if points.iter().any(|point| point.is_void()) {
+            return Some(Self { protocol, result: Err("void"), runs: 0, warnings: Vec::new() });
+        }
+
+        let estimates =
+            points.iter().filter_map(|point| Some((point, point.estimate(&statistic(situation.statistic))?)));
+        let (point, estimate) = estimates.max_by(|(_, left), (_, right)| left.value.total_cmp(&right.value))?;
+        let result = if point.stays_down() {
+            Err("stalls")
+        } else if point.is_overloaded() && !situation.is_throughput() {
+            Err("overloaded")
+        } else {
+            Ok(estimate)
+        };
+
+        // The table already says which nodes propose and crash, and it takes an overload to find a peak.
+        let is_peak = situation.position.is_none();
+        let is_implied = |sentence: &str| {
+            [ONE_NODE_MESSAGE, NO_LEADER_MESSAGE].contains(&sentence)
+                || is_peak && [OVERLOADED_MESSAGE, UNSTEADY_MESSAGE].contains(&sentence)
+        };
+        let mut warnings = Vec::new();
+        for warning in panel.warnings_in(Scope::Figure(&[Quantity::from_statistic(situation.statistic)])) {
+            if warning.applies_to(point) && !is_implied(&warning.sentence) {
+                warnings.push(warning.sentence);
+            }
+        }
+        if is_peak && !points.iter().any(|point| point.is_overloaded()) {
+            warnings.push("No request rate overloaded this protocol, so its peak may be higher".to_owned());
+        }
+
+        estimate.value.is_finite().then_some(Self { protocol, result, runs: point.runs.len(), warnings })
+    }
+
+    fn format(&self, is_winner: bool) -> String {
+        let mut text = match self.result {
+            Ok(estimate) if estimate.margin() > NEGLIGIBLE_MARGIN * estimate.value => {
+                let decimals = usize::from(estimate.value < 10.0);
+                format!("{} ± {:.decimals$}", format_rounded(estimate.value), estimate.margin())
+            }
+            Ok(estimate) => format_rounded(estimate.value),
+            Err(word) => word.to_owned(),
+        };
+
+        text.extend(is_winner.then_some(BEST_MARK));
+        text.extend((!self.warnings.is_empty()).then_some(WARNING_MARK));
+        text
+    }
+}
+
+fn main_column(protocol: &Contender) -> Option<usize> {
+    MAIN_COLUMNS.iter().position(|(name, _)| *name == protocol.name)
+}
+
+fn heading(protocol: &Contender) -> &'static str {
+    MAIN_COLUMNS.iter().find(|(name, _)| *name == protocol.name).map_or(protocol.name, |(_, heading)| heading)
+}
+
+/// The protocols that the table shows by default, each with its heading.
+const MAIN_COLUMNS: [(&str, &str); 6] = [
+    ("basic", "Basic"),
+    ("multi", "Multi"),
+    ("raft", "Raft"),
+    ("fast", "Fast"),
+    ("cas", "CASPaxos"),
+    ("epaxos", "EPaxos"),
+];
+
+/// A cell shows its margin of error only if that exceeds this fraction of its value.
+const NEGLIGIBLE_MARGIN: f64 = 0.05;

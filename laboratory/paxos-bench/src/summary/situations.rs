@@ -1,0 +1,144 @@
+//! The rows of the summary table, and the rule that decides whether two results are tied.
+
+use crate::Estimate;
+
+/// One point of one scenario, at which the summary compares the protocols.
+pub(super) struct Situation {
+    pub(super) name: &'static str,
+    /// The quantity and its unit.
+    pub(super) measure: &'static str,
+    pub(super) scenario: &'static str,
+    pub(super) panel: &'static str,
+    /// The position on the scenario's axis, or `None` for each curve's largest value.
+    pub(super) position: Option<f64>,
+    pub(super) statistic: &'static str,
+    pub(super) figure: &'static str,
+    /// Results within this factor are tied. A single run has no confidence interval, so the factor must cover the
+    /// variation between seeds.
+    tie_factor: f64,
+    /// With fewer runs of any protocol, the order could be noise, so the row has no winners.
+    pub(super) min_runs: usize,
+    /// The outcome that `reason` explains. The table marks the measured winners, whichever they are.
+    pub(super) expected_winners: &'static [&'static str],
+    pub(super) reason: &'static str,
+}
+
+impl Situation {
+    /// Whether higher values are better. All the other statistics are times.
+    pub(super) fn is_throughput(&self) -> bool {
+        self.statistic == "answered"
+    }
+
+    /// Whether `one` is better than `other` by more than the tie factor, and their confidence intervals don't overlap.
+    pub(super) fn clearly_beats(&self, one: Estimate, other: Estimate) -> bool {
+        let (larger, smaller) = if self.is_throughput() { (one, other) } else { (other, one) };
+        larger.value > self.tie_factor * smaller.value && larger.low > smaller.high
+    }
+}
+
+pub(super) const SITUATIONS: &[Situation] = &[
+    Situation {
+        name: "light load",
+        measure: "median, ms",
+        scenario: "rate",
+        panel: "3 nodes",
+        position: Some(2_000.0),
+        statistic: "p50",
+        figure: "rate-3",
+        tie_factor: 1.05,
+        min_runs: 1,
+        expected_winners: &["multi", "raft", "fast"],
+        reason: "Multi-Paxos runs phase 1 once, whereas Basic Paxos repeats it for every write.",
+    },
+    Situation {
+        name: "peak load, no batching",
+        measure: "writes/s",
+        scenario: "rate",
+        panel: "3 nodes",
+        position: None,
+        statistic: "answered",
+        figure: "rate-3",
+        tie_factor: 1.05,
+        min_runs: 1,
+        expected_winners: &["epaxos"],
+        reason: "Skipping phase 1 saves messages, and EPaxos also spreads them over all nodes.",
+    },
+    Situation {
+        name: "300 clients, with batching",
+        measure: "writes/s",
+        scenario: "hot",
+        panel: "",
+        position: Some(0.0),
+        statistic: "answered",
+        figure: "hot",
+        tie_factor: 1.05,
+        min_runs: 1,
+        expected_winners: &["multi", "raft"],
+        reason: "A log batches any writes, but our CASPaxos and EPaxos only those to one key.",
+    },
+    Situation {
+        name: "five regions, no conflicts",
+        measure: "mean, ms",
+        scenario: "regions",
+        panel: "",
+        position: Some(0.0),
+        statistic: "mean",
+        figure: "regions",
+        tie_factor: 1.05,
+        min_runs: 1,
+        expected_winners: &["cas", "epaxos"],
+        reason: "Without a leader, a write only has to reach the nearest nodes.",
+    },
+    Situation {
+        name: "popular keys",
+        measure: "p99, ms",
+        scenario: "skew",
+        panel: "",
+        position: Some(1.2),
+        statistic: "p99",
+        figure: "skew",
+        tie_factor: 1.3,
+        min_runs: 1,
+        expected_winners: &["multi", "raft", "fast"],
+        reason: "One proposer just orders the requests. In CASPaxos, several compete and back off.",
+    },
+    Situation {
+        name: "128 KiB values",
+        measure: "writes/s",
+        scenario: "payload",
+        panel: "",
+        position: Some(131_072.0),
+        statistic: "answered",
+        figure: "payload",
+        tie_factor: 1.05,
+        min_runs: 1,
+        expected_winners: &["cas"],
+        reason: "Without a leader, the values leave through every node's network link.",
+    },
+    Situation {
+        name: "leader or proposer crashes",
+        measure: "mean pause, ms",
+        scenario: "crash",
+        panel: "leader crashes",
+        position: Some(0.0),
+        statistic: "gap-mean",
+        figure: "crash-leader",
+        tie_factor: 3.0,
+        min_runs: 5,
+        expected_winners: &["cas", "epaxos"],
+        reason: "A shared log waits for an election or a timeout, but independent keys carry on.",
+    },
+    Situation {
+        name: "10% of messages lost",
+        measure: "writes/s",
+        scenario: "loss",
+        panel: "all links",
+        position: Some(10.0),
+        statistic: "answered",
+        figure: "loss-throughput",
+        tie_factor: 1.18,
+        min_runs: 5,
+        expected_winners: &["multi", "raft", "cas", "epaxos"],
+        reason: "Basic Paxos needs two rounds of replies, and Fast Paxos needs a larger quorum.",
+    },
+];

@@ -1,0 +1,211 @@
+//! Collects the warnings about a scenario's points, and words them for a report, a terminal or a figure.
+
+use std::collections::BTreeMap;
+
+use crate::{
+    Cell, Measured, Results,
+    names::{join_non_empty, with_details},
+    numbers::group_digits,
+    remarks::HANDICAP_PREFIX,
+    scope::{Quantity, Scope},
+    window::MIN_OPERATIONS_FOR_P99,
+};
+
+/// A sentence about some of the valid points.
+pub(crate) struct Warning<'a> {
+    pub(crate) sentence: String,
+    /// The points that it applies to, each with its own details, which may be empty.
+    cases: Vec<(&'a Measured, String)>,
+    results: &'a Results,
+}
+
+/// A warning's text, and a predicate for the points that it applies to.
+type Rule<'a> = (&'a str, &'a dyn Fn(&Measured) -> bool);
+
+impl Results {
+    /// Returns the warnings about these points that belong in `scope`.
+    pub(crate) fn warnings_in(&self, scope: Scope<'_>) -> Vec<Warning<'_>> {
+        let has_few_operations =
+            |point: &Measured| point.runs.iter().map(|run| run.latency.len()).sum::<u64>() < MIN_OPERATIONS_FOR_P99;
+        let fails_during_warm_up =
+            |point: &Measured| point.cell.setting.failure_times().any(|at| at < point.cell.setting.warm_up);
+
+        let few_operations_message = format!(
+            "With fewer than {MIN_OPERATIONS_FOR_P99} operations, p99 is unreliable (increase --runs or length)"
+        );
+        let shows_outage = scope.shows(&[Quantity::Gap, Quantity::Leaderless]);
+        let still_down_message = if shows_outage {
+            "An outage lasted until the end of a run, so its full length wasn't measured"
+        } else {
+            "The cluster was still unavailable at the end of a run"
+        };
+
+        let rules: [Rule<'_>; 4] = [
+            (OVERLOADED_MESSAGE, &Measured::is_overloaded),
+            (&few_operations_message, &|point| scope.shows(&[Quantity::P99]) && has_few_operations(point)),
+            ("A fault occurred during the warm-up, so part of its outage may not have been measured", &|point| {
+                shows_outage && fails_during_warm_up(point)
+            }),
+            (still_down_message, &Measured::stays_down),
+        ];
+
+        let mut warnings = Vec::new();
+        for (sentence, applies_to) in rules {
+            let cases: Vec<_> =
+                self.valid_points().filter(|point| applies_to(point)).map(|point| (point, String::new())).collect();
+            if !cases.is_empty() {
+                warnings.push(Warning { sentence: sentence.to_owned(), cases, results: self });
+            }
+        }
+        warnings.extend(self.remarks_in(scope));
+        warnings
+    }
+
+    /// Returns the brief warnings for a figure of these quantities. The costs of our Egalitarian Paxos share one.
+    pub(crate) fn figure_warnings(&self, plotted: &[Quantity]) -> Vec<String> {
+        let mut notes = Vec::new();
+        let mut handicaps = Vec::new();
+        for warning in self.warnings_in(Scope::Figure(plotted)) {
+            let headline = warning.headline().to_owned();
+            match headline.strip_prefix(HANDICAP_PREFIX) {
+                Some(handicap) => handicaps.push(handicap.to_owned()),
+                None => notes.push(join_non_empty(&[&headline, &warning.short_list()], ": ") + "."),
+            }
+        }
+
+        if !handicaps.is_empty() {
+            notes.push(format!("{HANDICAP_PREFIX}{}.", handicaps.join("; ")));
+        }
+        notes
+    }
+
+    /// Groups the [remarks](Self::remarks) on all valid points by their sentence.
+    pub(crate) fn remarks_in(&self, scope: Scope<'_>) -> Vec<Warning<'_>> {
+        let mut cases_by_sentence = BTreeMap::<_, Vec<_>>::new();
+        for point in self.valid_points() {
+            for (sentence, details) in self.remarks(point, scope) {
+                cases_by_sentence.entry(sentence).or_default().push((point, details));
+            }
+        }
+        cases_by_sentence.into_iter().map(|(sentence, cases)| Warning { sentence, cases, results: self }).collect()
+    }
+
+    fn valid_points(&self) -> impl Iterator<Item = &Measured> {
+        self.points.iter().filter(|point| point.holds())
+    }
+}
+
+impl Warning<'_> {
+    pub(crate) fn applies_to(&self, point: &Measured) -> bool {
+        self.cases.iter().any(|(other, _)| other.cell.key() == point.cell.key())
+    }
+
+    /// Returns the sentence, followed by every point that it applies to.
+    pub(crate) fn in_full(&self) -> String {
+        join_non_empty(&[&self.sentence, &self.list_points()], ". Applies to ")
+    }
+
+    /// Like [`in_full`](Self::in_full), but replaces a long list with its worst example.
+    pub(crate) fn with_example(&self) -> String {
+        join_non_empty(&[&self.sentence, &self.short_list()], ". Applies to ")
+    }
+
+    /// Returns the sentence without its explanation and advice.
+    fn headline(&self) -> &str {
+        let end = EXPLANATION_STARTS.iter().filter_map(|words| self.sentence.find(words)).min();
+        &self.sentence[..end.unwrap_or(self.sentence.len())]
+    }
+
+    fn short_list(&self) -> String {
+        let list = self.list_points();
+        if self.cases.len() == 1 || list.len() <= MAX_SHORT_LIST {
+            return list;
+        }
+
+        let worst = self.cases.iter().max_by(|(_, left), (_, right)| severity(left).total_cmp(&severity(right)));
+        let (point, details) = worst.expect("a warning applies to at least one point");
+        let count = self.cases.len();
+        if details.is_empty() && count == self.results.valid_points().count() {
+            return "all points".to_owned();
+        }
+
+        let introduction = if severity(details) > 0.0 { "most of all" } else { "such as" };
+        let details = join_non_empty(&[&self.results.position_label(point), &group_digits(details)], ": ");
+        format!("{count} points, {introduction} {}", with_details(&point.cell.display(&point.cell.series), &details))
+    }
+
+    /// Lists the points by curve. A protocol that the sentence already names isn't repeated, so the list is empty if
+    /// it would consist of all that protocol's points.
+    fn list_points(&self) -> String {
+        let is_named =
+            |point: &Measured| self.sentence.starts_with(HANDICAP_PREFIX) && point.cell.contender.name == "epaxos";
+        if self.results.valid_points().all(|point| is_named(point) == self.applies_to(point)) {
+            return String::new();
+        }
+
+        let mut curves: Vec<(String, Vec<String>)> = Vec::new();
+        for (point, details) in &self.cases {
+            let curve = point.cell.display(if is_named(point) { point.cell.variation() } else { &point.cell.series });
+            let detail = join_non_empty(&[&self.position_of(point, details), &group_digits(details)], ": ");
+            match curves.iter_mut().find(|(listed_curve, _)| *listed_curve == curve) {
+                Some((_, listed)) if listed.contains(&detail) => {}
+                Some((_, listed)) => listed.push(detail),
+                None => curves.push((curve, vec![detail])),
+            }
+        }
+
+        let describe = |(curve, details): &(String, Vec<String>)| match (curve.as_str(), details.join("; ")) {
+            ("", details) if details.is_empty() => "its main curve".to_owned(),
+            ("", details) => details,
+            (curve, details) => with_details(curve, &details),
+        };
+        curves.iter().map(describe).collect::<Vec<_>>().join("; ")
+    }
+
+    /// Returns the position of `point`. This is only its panel if the same details apply to the curve's whole panel,
+    /// and is empty if they apply to the whole curve.
+    fn position_of(&self, point: &Measured, details: &str) -> String {
+        let Cell { series, panel, .. } = &point.cell;
+        let has_same_details = |other: &Measured| {
+            self.cases.iter().any(|(case, text)| case.cell.key() == other.cell.key() && text == details)
+        };
+        let exceptions: Vec<_> = self
+            .results
+            .valid_points()
+            .filter(|other| other.cell.series == *series && !has_same_details(other))
+            .collect();
+
+        if exceptions.is_empty() {
+            String::new()
+        } else if exceptions.iter().all(|other| other.cell.panel != *panel) {
+            point.cell.display(panel)
+        } else {
+            self.results.position_label(point)
+        }
+    }
+}
+
+/// Rates a point's details by the largest ratio between two values that they compare, as in "817/s instead of 452/s".
+/// This has to read the text, because that is how results files store the findings of trial runs.
+fn severity(details: &str) -> f64 {
+    // A trial run that failed a correctness check matters more than any number.
+    if details.contains("void: ") {
+        return f64::INFINITY;
+    }
+
+    let parse = |word: &str| word.trim_end_matches([',', '/', 's', '%']).parse::<f64>().ok();
+    let values: Vec<f64> = details.split(' ').filter_map(parse).collect();
+    let rate = |values: &[f64]| match *values {
+        [one, other] => one.max(other) / one.min(other).max(0.01),
+        _ => values[0],
+    };
+    values.chunks(2).map(rate).fold(0.0, f64::max)
+}
+
+pub(crate) const OVERLOADED_MESSAGE: &str = "Overloaded, so the results depend on the run length";
+
+/// The words with which a sentence goes on to explain itself or to give advice.
+const EXPLANATION_STARTS: [&str; 6] =
+    [", so the results", ", because", ", whereas", ", although", " rather than", " ("];
+/// A list of points is replaced with an example if it is longer than this, in bytes.
+const MAX_SHORT_LIST: usize = 100;

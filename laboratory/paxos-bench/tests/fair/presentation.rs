@@ -1,0 +1,102 @@
+//! Tests that a report gives its answer first, and claims no more than was measured.
+
+use std::sync::atomic::AtomicBool;
+
+use paxos_bench::{Backend, Cell, Effort, Experiment, Pulse, Results, report, scenario, validity};
+
+use crate::{FROM_DUE_TIME, PARTIAL_SCENARIO, run_with_trials, scenario_points};
+
+/// Measures some of a scenario's points once, as `--quick` does.
+fn run_quickly(name: &str, cells: Vec<Cell>) -> Experiment {
+    let mut results = Results::new(cells, Backend::Simulator, 1, PARTIAL_SCENARIO, " --quick");
+    results.measure(0..1, &AtomicBool::new(false), &|| {});
+    results.try_without_limits(&AtomicBool::new(false));
+    Experiment::new(scenario(name).unwrap(), results)
+}
+
+/// Returns the results and the reason in the summary's first row, or nothing if there is no summary.
+fn first_row(experiment: Experiment) -> Vec<String> {
+    let report = report(&[experiment], Vec::new(), &[]);
+    let Some(summary) = report.summary() else { return Vec::new() };
+    let row = &summary.tables[0].rows[0];
+    row[2..row.len() - 1].to_vec()
+}
+
+#[test]
+fn summary_marks_the_measured_winners_and_explains_only_the_expected_ones() {
+    let row = first_row(run_with_trials("regions", "epaxos,cas,multi,basic", ""));
+    assert_eq!(row[..4], ["253", "175", "140*", "140*"]);
+    assert!(row[4].starts_with("Without a leader"), "{row:?}");
+
+    assert_eq!(first_row(run_with_trials("regions", "basic,multi,raft", "")), ["253", "175*", "175*", ""]);
+    assert_eq!(first_row(run_with_trials("regions", "multi,forgetful", "")), ["175*", "void", ""]);
+}
+
+#[test]
+fn summary_omits_what_no_longer_applies() {
+    assert!(first_row(run_with_trials("regions", "multi,cas", "network=1ms")).is_empty());
+    assert!(first_row(run_with_trials("regions", "multi", "")).is_empty());
+
+    let single_crash = first_row(run_with_trials("crash", "multi,raft", "")).concat();
+    assert!(!single_crash.contains('*') && single_crash.contains("too few runs"), "{single_crash}");
+}
+
+#[test]
+fn overloaded_latency_is_not_ranked_and_ends_a_quick_curve() {
+    let mut cells = scenario_points("rate", "multi", "");
+    for cell in &mut cells {
+        cell.setting = cell.setting.with_all("costs.step=300us clients=10").unwrap();
+    }
+    cells.extend(scenario_points("rate", "raft", "").drain(..2));
+    let experiment = run_quickly("rate", cells);
+
+    let points: Vec<_> =
+        experiment.results.points.iter().map(|point| (point.cell.contender.name, point.cell.x)).collect();
+    assert_eq!(points, [("multi", 2_000.0), ("raft", 2_000.0), ("raft", 20_000.0)]);
+    assert_eq!(first_row(experiment), ["overloaded†", "0.44*", ""]);
+}
+
+#[test]
+fn figure_has_the_worst_example_and_the_report_has_all() {
+    let mut cells = scenario_points("disk", "multi", "");
+    cells.retain(|cell| cell.x <= 64.0 && (cell.series.ends_with(" 2 ms") || cell.series.ends_with("10 ms")));
+    let experiment = run_quickly("disk", cells);
+
+    let figure = &experiment.shown.figures[0];
+    let notes = figure.notes.concat();
+    assert!(notes.contains("4 points, most of all Multi-Paxos, 10 ms (batch=1:"), "{notes}");
+    assert!(figure.svg().matches("class=\"note\"").count() <= 5);
+
+    let details = experiment.section().text.concat();
+    assert_eq!(details.matches("instead of").count(), 4, "{details}");
+    assert!(details.contains("--quick skips the costly trial runs"), "{details}");
+}
+
+#[test]
+fn report_has_failures_then_results_then_caveats() {
+    let duel = scenario("duel").unwrap();
+    let unstarted = Results::new(duel.cells(Effort::Quick), Backend::Simulator, 1, PARTIAL_SCENARIO, "");
+    let mut regions = run_quickly("regions", scenario("regions").unwrap().cells(Effort::Quick));
+    regions.results.whole = true;
+    let experiments = [Experiment::new(regions.scenario, regions.results), Experiment::new(duel, unstarted)];
+
+    let speed = Pulse { load: None, arithmetic: 1.0, wake: 1.0, sync: None };
+    let conditions = validity(&experiments, &speed, &speed);
+    assert_eq!(conditions[0].found, "points that passed: 8 of the 8 that ran");
+
+    let html = report(&experiments[..1], vec![("processor".into(), "abacus".into())], &conditions).html();
+    let parts =
+        ["unfinished scenarios: duel", "<strong>140", "What latency", "<figure", "Findings", "Expected: ", "abacus"];
+    let positions = parts.map(|part| html.find(part).expect(part));
+    assert!(positions.is_sorted(), "{positions:?}");
+}
+
+#[test]
+fn table_is_compact() {
+    let table = run_with_trials("custom", "flexible,epaxos", "").table(FROM_DUE_TIME);
+    let rows: Vec<_> = table.lines().filter(|line| line.contains("  ")).collect();
+
+    assert!(rows.len() == 4 && rows.iter().all(|row| row.len() <= 120), "{table}");
+    assert!(rows[2].contains(" 46,"), "{table}");
+    assert!(table.contains("whereas a leader waits for one") && !table.contains("for one. Applies"), "{table}");
+}
