@@ -96,8 +96,11 @@ impl Setting {
         let region_count = self.network.regions.len().max(1);
         // Cap the length of the list, since one node too many is enough to make the setting invalid.
         let nodes: Vec<Region> = (0..count.min(16)).map(|node| node % region_count).collect();
-        let leader = self.leader.min(u8::try_from(count).unwrap_or(u8::MAX)).max(1);
-        Self { nodes, leader, ..self.clone() }
+        let existing_node = |node: u8| node.min(u8::try_from(count).unwrap_or(u8::MAX)).max(1);
+
+        let mut resized = Self { nodes, leader: existing_node(self.leader), ..self.clone() };
+        resized.workload.ask = self.workload.ask.map(existing_node);
+        resized
     }
 
     /// Returns a copy of the setting with the nodes and clients spread over all the network's regions.

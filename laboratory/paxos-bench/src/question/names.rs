@@ -78,6 +78,8 @@ pub(super) fn name_by_settings(points: &[OverriddenPoint], varied_keys: &[String
 fn names_from_fields(point: &OverriddenPoint, points: &[OverriddenPoint]) -> Vec<String> {
     let siblings = || points.iter().filter(|other| other.combination == point.combination);
     let mut varied_fields = differing_fields(&siblings().map(|other| other.fields.clone()).collect::<Vec<_>>());
+    // Scenarios choose this per protocol, so it never tells two rows apart. A remark says which rows use one node.
+    varied_fields.retain(|field| field != "workload.ask");
 
     let curve = siblings().filter(|other| other.cell.series == point.cell.series);
     let axis_fields = differing_fields(&curve.map(|other| other.fields.clone()).collect::<Vec<_>>());

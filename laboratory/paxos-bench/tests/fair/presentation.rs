@@ -2,7 +2,7 @@
 
 use std::sync::atomic::AtomicBool;
 
-use paxos_bench::{Backend, Cell, Effort, Experiment, Pulse, Results, report, scenario, validity};
+use paxos_bench::{Backend, Cell, Effort, Experiment, Pulse, Question, Results, report, scenario, validity};
 
 use crate::{FROM_DUE_TIME, PARTIAL_SCENARIO, run_with_trials, scenario_points};
 
@@ -99,4 +99,13 @@ fn table_is_compact() {
     assert!(rows.len() == 4 && rows.iter().all(|row| row.len() <= 120), "{table}");
     assert!(rows[2].contains(" 46,"), "{table}");
     assert!(table.contains("whereas a leader waits for one") && !table.contains("for one. Applies"), "{table}");
+}
+
+#[test]
+fn single_proposers_do_not_get_in_the_way_of_overrides() {
+    let regions = scenario("regions").unwrap();
+    let overrides = Question::new(&["nodes=1,3".to_owned()], None).unwrap();
+    let cells = overrides.points(regions, regions.cells(Effort::Quick)).unwrap();
+
+    assert!(cells.iter().all(|cell| !cell.series.contains("workload.ask")));
 }

@@ -132,7 +132,7 @@ fn labels_invalidated_by_a_change_are_replaced() {
 
     let plotted = plotted_points("reads", &["multi"], "workload.read=stale");
     let labels: Vec<_> = plotted.iter().map(|point| point.label.as_str()).collect();
-    assert_eq!(labels, ["workload.reads=0", "workload.reads=90"], "equal rows are merged");
+    assert_eq!(labels, ["workload.reads=0", "workload.reads=50", "workload.reads=90"], "equal rows are merged");
 
     let plotted = plotted_points("rate", &["multi"], "value=100");
     assert!(plotted.iter().all(|point| point.label == "3 nodes"), "other names stay");
