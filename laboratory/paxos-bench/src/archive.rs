@@ -87,6 +87,7 @@ impl Archive {
                 point.lacks_trials = saved.lacks_trials;
             }
         }
+        results.end_overloaded_curves();
     }
 
     /// Saves a scenario's results, merging them with any earlier ones. If the existing file is unreadable or its
@@ -210,6 +211,12 @@ impl Results {
 
     /// Merges in the earlier runs that used other seeds, and the earlier points of other protocols.
     fn merge(&mut self, earlier: Self) {
+        // With `--quick`, noisy points get extra runs, which no single value of `--runs` would reproduce.
+        let has_quick_seeds = |results: &Self| {
+            results.is_quick_simulation() && !results.has_option("--runs") && !results.has_option("--seed")
+        };
+        let keeps_seeds = has_quick_seeds(self) && has_quick_seeds(&earlier);
+
         let initial_run_count = self.runs().count();
         let (same_protocols, other_protocols): (Vec<_>, Vec<_>) =
             earlier.points.into_iter().partition(|point| self.has_protocol_of(point));
@@ -224,16 +231,18 @@ impl Results {
         }
         self.points.extend(other_protocols);
 
-        let max_runs = self.points.iter().map(|point| point.runs.len() as u64).max();
-        self.seeds = self.seeds.max(max_runs.unwrap_or(0));
+        if !keeps_seeds {
+            let max_runs = self.points.iter().map(|point| point.runs.len() as u64).max();
+            self.seeds = self.seeds.max(max_runs.unwrap_or(0));
+        }
         self.whole |= earlier.whole;
         if self.runs().count() > initial_run_count {
-            self.options = self.options_to_reproduce();
+            self.options = self.options_to_reproduce(keeps_seeds);
         }
     }
 
     /// Returns the command-line options that reproduce all these runs.
-    fn options_to_reproduce(&self) -> String {
+    fn options_to_reproduce(&self, has_default_seeds: bool) -> String {
         let protocol_names: Vec<_> =
             self.distinct_by(|cell| cell.contender.name).map(|cell| cell.contender.name).collect();
         let seeds = || self.runs().map(|run| run.seed);
@@ -244,7 +253,8 @@ impl Results {
             if self.whole { String::new() } else { format!(" --protocols {}", protocol_names.join(",")) };
         let seed_option = if min_seed == 0 { String::new() } else { format!(" --seed {min_seed}") };
         let run_count = max_seed + 1 - min_seed;
-        format!("{}{protocols_option} --runs {run_count}{seed_option}", without_selectors(&self.options))
+        let runs_option = if has_default_seeds { String::new() } else { format!(" --runs {run_count}") };
+        format!("{}{protocols_option}{runs_option}{seed_option}", without_selectors(&self.options))
     }
 }
 

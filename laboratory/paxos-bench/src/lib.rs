@@ -92,6 +92,7 @@ mod setup;
 mod warnings;
 
 // Tables, reports and output files.
+mod experiment;
 mod numbers;
 mod place;
 mod report;
@@ -117,6 +118,7 @@ pub use baseline::{Change, Difference, changes};
 pub use cell::Cell;
 pub use conditions::{Pulse, facts, facts_of};
 pub use contender::{Contender, contender, contenders, unlisted};
+pub use experiment::Experiment;
 pub use files::{draw, write};
 pub use flaw::Flaw;
 pub use input::changed_points;
@@ -133,7 +135,7 @@ pub use place::{Placement, RoundTrips, Selection, placement_figure, placements};
 pub use program::{compare_as_asked, compare_with};
 pub use question::Question;
 pub use real::Processes;
-pub use report::{Experiment, report};
+pub use report::report;
 pub use results::{Measured, Missing, Results};
 pub use run::{Metric, Run, Times};
 pub use scenario::{Claim, Effort, Scenario, Shown, scenario, scenarios};

@@ -170,11 +170,10 @@ impl Results {
     pub fn measure(&mut self, seeds: Range<u64>, stop: &AtomicBool, progress: &(dyn Fn() + Sync)) {
         self.is_incomplete = false;
 
-        let has_rate_axis = |point: &Measured| point.cell.setting.workload.arrivals == Arrivals::Poisson(point.cell.x);
-        if self.is_quick_simulation() && self.points.iter().all(has_rate_axis) {
+        if self.stops_at_overload() {
             for (rate, _) in self.places() {
                 self.run_cells(&|cell| cell.x == rate, seeds.clone(), stop, progress);
-                for _ in 0..self.end_overloaded_curves(rate) * seeds.clone().count() {
+                for _ in 0..self.end_overloaded_curves() * seeds.clone().count() {
                     progress();
                 }
             }
@@ -255,16 +254,23 @@ impl Results {
         }
     }
 
-    /// Removes the unmeasured higher rates of each curve that is overloaded at `rate`, and returns their number.
-    fn end_overloaded_curves(&mut self, rate: f64) -> usize {
-        let curve_of = |point: &Measured| (point.cell.panel.clone(), point.cell.series.clone());
-        let is_overloaded = |point: &&Measured| point.cell.x == rate && point.holds() && point.is_overloaded();
-        let ended_curves: Vec<_> = self.points.iter().filter(is_overloaded).map(curve_of).collect();
+    fn stops_at_overload(&self) -> bool {
+        let has_rate_axis = |point: &Measured| point.cell.setting.workload.arrivals == Arrivals::Poisson(point.cell.x);
+        self.is_quick_simulation() && self.points.iter().all(has_rate_axis)
+    }
 
-        let is_skipped = |point: &mut Measured| {
-            point.cell.x > rate && point.is_unmeasured() && ended_curves.contains(&curve_of(point))
+    /// Removes the unmeasured points that `--quick` skips because a lower rate is overloaded. Returns their number.
+    pub(crate) fn end_overloaded_curves(&mut self) -> usize {
+        if !self.stops_at_overload() {
+            return 0;
+        }
+
+        let overloaded = self.points.iter().filter(|point| point.holds() && point.is_overloaded());
+        let overloaded: Vec<Cell> = overloaded.map(|point| point.cell.clone()).collect();
+        let follows_overload = |cell: &Cell| {
+            overloaded.iter().any(|end| end.panel == cell.panel && end.series == cell.series && end.x < cell.x)
         };
-        self.points.extract_if(.., is_skipped).count()
+        self.points.extract_if(.., |point| point.is_unmeasured() && follows_overload(&point.cell)).count()
     }
 
     /// Returns whether this is a simulation of the scenario's own settings with `--quick`, which may skip costly runs.
@@ -298,10 +304,13 @@ impl Results {
 
     /// Says how many runs are behind the findings, and what their margins mean.
     pub(crate) fn describe_margins(&self) -> String {
-        match self.points.iter().filter(|point| point.holds()).map(|point| point.runs.len()).min() {
+        let run_counts = || self.points.iter().filter(|point| point.holds()).map(|point| point.runs.len());
+        match run_counts().min().zip(run_counts().max()) {
             None => "No point has a valid run".to_owned(),
-            Some(1) => "Single runs give no confidence intervals".to_owned(),
-            Some(runs) => format!("At least {runs} runs per point, with 95% confidence intervals"),
+            Some((1, 1)) => "One run per point, so there are no confidence intervals".to_owned(),
+            Some((1, max)) => format!("1 to {max} runs per point"),
+            Some((min, max)) if min < max => format!("{min} to {max} runs per point, with 95% confidence intervals"),
+            Some((runs, _)) => format!("{runs} runs per point, with 95% confidence intervals"),
         }
     }
 

@@ -13,6 +13,7 @@ use paxos_plot::{
 use self::situations::{SITUATIONS, Situation};
 use crate::{
     Contender, Estimate, Experiment, Measured, Results,
+    names::with_details,
     numbers::format_rounded,
     remarks::{NO_LEADER_MESSAGE, ONE_NODE_MESSAGE, UNSTEADY_MESSAGE},
     scope::{Quantity, Scope},
@@ -107,8 +108,9 @@ impl Row {
         }
 
         // The reason was written for one outcome, so it mustn't appear beside another.
+        let mut measured = self.entries.iter().map(|entry| entry.protocol.name);
         let is_as_expected =
-            winners.len() == expected_winners.len() && winners.iter().all(|name| expected_winners.contains(name));
+            !winners.is_empty() && measured.all(|name| winners.contains(&name) == expected_winners.contains(&name));
         let reason = if !self.has_enough_runs {
             "There are too few runs to rank the protocols."
         } else if is_as_expected {
@@ -161,8 +163,10 @@ impl Entry {
         };
         let mut warnings = Vec::new();
         for warning in panel.warnings_in(Scope::Figure(&[Quantity::from_statistic(situation.statistic)])) {
-            if warning.applies_to(point) && !is_implied(&warning.sentence) {
-                warnings.push(warning.sentence);
+            if let Some(details) = warning.details_of(point)
+                && !is_implied(&warning.sentence)
+            {
+                warnings.push(with_details(&warning.sentence, details));
             }
         }
         if is_peak && !points.iter().any(|point| point.is_overloaded()) {

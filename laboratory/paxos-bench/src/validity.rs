@@ -98,7 +98,7 @@ pub(crate) fn opening_paragraphs(experiments: &[Experiment], conditions: &[Claim
         if let Some(point) = results.points.iter().find(|point| has_failed(point)) {
             paragraphs.push(format!("Warning: In {name}, {} is {}.", results.row_name(point), point.why_in_short()));
         }
-        if results.is_incomplete {
+        if results.is_incomplete || results.points.iter().any(|point| point.lacks_trials) {
             paragraphs.push(format!("Warning: The {name} scenario was interrupted. Repeat its command to finish it."));
         }
         for claim in shown.claims.iter().filter(|claim| !claim.held) {

@@ -96,8 +96,10 @@ impl Results {
 }
 
 impl Warning<'_> {
-    pub(crate) fn applies_to(&self, point: &Measured) -> bool {
-        self.cases.iter().any(|(other, _)| other.cell.key() == point.cell.key())
+    /// Returns the details for `point`, or `None` if the warning doesn't apply to it.
+    pub(crate) fn details_of(&self, point: &Measured) -> Option<&str> {
+        let (_, details) = self.cases.iter().find(|(other, _)| other.cell.key() == point.cell.key())?;
+        Some(details)
     }
 
     /// Returns the sentence, followed by every point that it applies to.
@@ -139,7 +141,7 @@ impl Warning<'_> {
     fn list_points(&self) -> String {
         let is_named =
             |point: &Measured| self.sentence.starts_with(HANDICAP_PREFIX) && point.cell.contender.name == "epaxos";
-        if self.results.valid_points().all(|point| is_named(point) == self.applies_to(point)) {
+        if self.results.valid_points().all(|point| is_named(point) == self.details_of(point).is_some()) {
             return String::new();
         }
 
@@ -166,9 +168,7 @@ impl Warning<'_> {
     /// and is empty if they apply to the whole curve.
     fn position_of(&self, point: &Measured, details: &str) -> String {
         let Cell { series, panel, .. } = &point.cell;
-        let has_same_details = |other: &Measured| {
-            self.cases.iter().any(|(case, text)| case.cell.key() == other.cell.key() && text == details)
-        };
+        let has_same_details = |other: &Measured| self.details_of(other) == Some(details);
         let exceptions: Vec<_> = self
             .results
             .valid_points()

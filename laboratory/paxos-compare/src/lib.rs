@@ -12,7 +12,7 @@ use anyhow::{Context as _, anyhow};
 use paxos_bench::{Claim, Contender, Effort, Experiment, PATHS, SHORT_NAMES, Scenario, contenders, scenarios};
 use paxos_plot::Report;
 use paxos_quick::{
-    flags::bench::{Bench, BenchCommand, Run, ScenarioOptions},
+    flags::bench::{Bench, BenchCommand, Environment, Run, ScenarioOptions},
     output::{UNDECIDED, called, invalid, on_stderr, say},
     progress::stop_on_interrupt,
 };
@@ -142,7 +142,11 @@ fn run_scenarios(flags: &Run) -> anyhow::Result<ExitCode> {
         say(format!("Running {} scenarios. {} is updated after each one.\n", plans.len(), report_path.display()));
     }
 
-    let print = if runs_all { print_status } else { print_findings };
+    // Modified scenarios, real nodes and a single protocol have no summary, so their tables are the only result.
+    let has_summary = planning::is_unmodified(options)
+        && options.on.is_none_or(|environment| environment == Environment::Sim)
+        && protocols.is_none_or(|protocols| protocols.len() > 1);
+    let print = if runs_all && has_summary { print_status } else { print_findings };
     let Measurements { mut experiments, conditions, was_interrupted, save_result } =
         measure_scenarios(plans, options, Some(&report_directory), baseline.as_ref(), print)?;
     if runs_all {
@@ -151,25 +155,18 @@ fn run_scenarios(flags: &Run) -> anyhow::Result<ExitCode> {
             .sort_by_key(|experiment| scenarios().iter().position(|listed| listed.name == experiment.scenario.name));
     }
 
-    let report = paxos_bench::report(&experiments, Vec::new(), &conditions);
     if options.json {
         let from_sending = false;
         let scenarios: Vec<_> =
             experiments.iter().map(|experiment| to_json(experiment, from_sending, baseline.as_ref())).collect();
         let report_path = save_result.is_ok().then(|| report_path.display().to_string());
         let stopped = was_interrupted || save_result.is_err();
-        say(json!({
-            "report": report_path,
-            "valid": conditions,
-            "scenarios": scenarios,
-            "stopped": stopped,
-            "summary": report.summary().and_then(|section| section.tables.first()),
-        }));
+        say(json!({ "report": report_path, "valid": conditions, "scenarios": scenarios, "stopped": stopped }));
     } else if save_result.is_ok() {
         for condition in conditions.iter().filter(|condition| !condition.held) {
             say(format_args!("Condition not met: {}: {}", condition.says, condition.found));
         }
-        if let Some(section) = report.summary() {
+        if let Some(section) = paxos_bench::report(&experiments, Vec::new(), &conditions).summary() {
             say(format!("\n{}", paxos_plot::summary::text(section)));
         }
         say(format!("\nWrote the report to {}. Its data files are in the same directory.", report_path.display()));
@@ -196,7 +193,7 @@ struct Measurements {
 
 /// Measures the planned scenarios in turn, and prints each one's results with `print` unless JSON was requested.
 fn measure_scenarios(
-    plans: Vec<Plan>,
+    mut plans: Vec<Plan>,
     options: &ScenarioOptions,
     report_directory: Option<&ReportDirectory>,
     baseline: Option<&Baseline>,
@@ -207,10 +204,17 @@ fn measure_scenarios(
     let mut conditions = Vec::new();
     let mut save_result = Ok(());
 
+    // Resume every scenario now, so that the report doesn't list the saved runs of later ones as missing.
+    let archive = report_directory.map(|directory| &directory.archive);
+    if let Some(archive) = archive {
+        for (scenario, results) in &mut plans {
+            archive.resume(scenario, results, &(options.first_seed..options.first_seed + results.seeds));
+        }
+    }
+
     let mut remaining = plans.into_iter();
     while let Some(planned) = remaining.next() {
-        let archive = report_directory.map(|directory| &directory.archive);
-        let experiment = planning::execute(planned, options, archive, &stop);
+        let experiment = planning::execute(planned, options, &stop);
         if let Some(archive) = archive {
             save_result = planning::save(&experiment, archive);
         }
@@ -285,7 +289,7 @@ fn reproduce(name: &str, expected_file: Option<&Path>, quick: bool, bare: bool) 
     let planned = plan(scenario, &options, None)?;
 
     let stop = stop_on_interrupt()?;
-    let experiment = planning::execute(planned, &options, None, &stop);
+    let experiment = planning::execute(planned, &options, &stop);
     if stop.load(Relaxed) {
         return Ok(ExitCode::from(UNDECIDED));
     }

@@ -85,7 +85,7 @@ fn build_points(
 }
 
 /// Whether the user has left alone everything that the scenario's expected results depend on.
-fn is_unmodified(options: &ScenarioOptions) -> bool {
+pub(super) fn is_unmodified(options: &ScenarioOptions) -> bool {
     options.changes.is_empty() && options.faults.is_none()
 }
 
@@ -112,20 +112,11 @@ pub(super) fn plan(
     Ok((scenario, Results::new(cells, backend, run_count, checks_expected_results, &typed_options)))
 }
 
-/// Executes a plan, showing a progress bar on the terminal. With an `archive` of earlier results, it performs only the
-/// missing runs.
-pub(super) fn execute(
-    (scenario, mut results): Plan,
-    options: &ScenarioOptions,
-    archive: Option<&Archive>,
-    stop: &AtomicBool,
-) -> Experiment {
+/// Executes a plan, showing a progress bar on the terminal. It performs only the missing runs.
+pub(super) fn execute((scenario, mut results): Plan, options: &ScenarioOptions, stop: &AtomicBool) -> Experiment {
     let total_runs = results.points.len() as u64 * results.seeds;
     let progress = bar(&scenario.name, "runs", total_runs, options.json);
     let seeds = options.first_seed..options.first_seed + results.seeds;
-    if let Some(archive) = archive {
-        archive.resume(scenario, &mut results, &seeds);
-    }
 
     results.measure(seeds, stop, &|| progress.inc(1));
     results.repeat_noisy_points(options.first_seed, stop);

@@ -27,7 +27,8 @@ impl Report {
 pub fn text(section: &Section) -> String {
     let rows = rows(section);
     let label = |row: &Row<'_>| format!("{}: {}", row.name, row.measure.split(';').next().unwrap_or_default());
-    let label_width = rows.iter().map(|row| label(row).chars().count()).fold(0, usize::max);
+    let label_width =
+        rows.iter().map(|row| label(row).chars().count()).fold(section.heading.chars().count(), usize::max);
     let width_of = |column: usize| {
         let results = rows.iter().filter_map(|row| row.results.get(column));
         results.map(|result| split_marks(result)).map(|(value, _)| value.chars().count()).fold(0, usize::max)
@@ -62,6 +63,7 @@ pub(crate) fn render(section: &Section) -> Markup {
     html! {
         section id=(SECTION_NAME) {
             h2 { (section.heading) }
+            p class="narrow-only" { "Scroll sideways to see every column." }
             div class="scroll" tabindex="0" {
                 table {
                     thead {

@@ -32,9 +32,13 @@ impl Situation {
     /// Whether `one` is better than `other` by more than the tie factor, and their confidence intervals don't overlap.
     pub(super) fn clearly_beats(&self, one: Estimate, other: Estimate) -> bool {
         let (larger, smaller) = if self.is_throughput() { (one, other) } else { (other, one) };
-        larger.value > self.tie_factor * smaller.value && larger.low > smaller.high
+        let is_noticeable = self.statistic != "gap-mean" || larger.value > NEGLIGIBLE_PAUSE_MS;
+        is_noticeable && larger.value > self.tie_factor * smaller.value && larger.low > smaller.high
     }
 }
+
+/// A pause this short is comparable to the latency of a retried request, so all such pauses are tied.
+const NEGLIGIBLE_PAUSE_MS: f64 = 10.0;
 
 pub(super) const SITUATIONS: &[Situation] = &[
     Situation {
@@ -61,7 +65,7 @@ pub(super) const SITUATIONS: &[Situation] = &[
         tie_factor: 1.05,
         min_runs: 1,
         expected_winners: &["epaxos"],
-        reason: "Skipping phase 1 saves messages, and EPaxos also spreads them over all nodes.",
+        reason: "EPaxos shares out the leader's work. A leader that contacts fewer nodes gains as much.",
     },
     Situation {
         name: "300 clients, with batching",
@@ -123,7 +127,7 @@ pub(super) const SITUATIONS: &[Situation] = &[
         position: Some(0.0),
         statistic: "gap-mean",
         figure: "crash-leader",
-        tie_factor: 3.0,
+        tie_factor: 1.5,
         min_runs: 5,
         expected_winners: &["cas", "epaxos"],
         reason: "A shared log waits for an election or a timeout, but independent keys carry on.",

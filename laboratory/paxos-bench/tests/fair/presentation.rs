@@ -28,6 +28,7 @@ fn summary_marks_the_measured_winners_and_explains_only_the_expected_ones() {
     assert_eq!(row[..4], ["253", "175", "140*", "140*"]);
     assert!(row[4].starts_with("Without a leader"), "{row:?}");
 
+    assert_eq!(first_row(run_with_trials("regions", "multi,cas", "")), ["175", "140*", &row[4]]);
     assert_eq!(first_row(run_with_trials("regions", "basic,multi,raft", "")), ["253", "175*", "175*", ""]);
     assert_eq!(first_row(run_with_trials("regions", "multi,forgetful", "")), ["175*", "void", ""]);
 }

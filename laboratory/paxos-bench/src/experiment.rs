@@ -1,0 +1,117 @@
+//! Pairs a scenario with its results, and prepares their figures and expected results for display.
+
+use crate::{
+    Results, Scenario, Setting, Shown, Time,
+    results::build_id,
+    scenario::{custom_figures, start_throughput_axes_at_zero},
+    window::format_time,
+};
+
+/// A scenario together with its results.
+#[derive(Clone, Debug)]
+pub struct Experiment {
+    /// The scenario.
+    pub scenario: &'static Scenario,
+    /// The results of all runs.
+    pub results: Results,
+    /// The captioned figures and the expected results. The expected results are checked only if the scenario ran in
+    /// full and without overrides.
+    pub shown: Shown,
+}
+
+impl Experiment {
+    /// Prepares `results` for a report.
+    pub fn new(scenario: &'static Scenario, results: Results) -> Self {
+        let has_setting_labels = results.points.iter().any(|point| point.cell.is_labelled_by_setting());
+        let has_overrides = !results.overrides().is_empty();
+        let mut shown = if has_setting_labels || has_overrides && scenario.is_custom() {
+            let name = scenario.figures().next().unwrap_or(&scenario.name);
+            Shown { figures: custom_figures(name, &results), claims: Vec::new() }
+        } else {
+            scenario.shows(&results)
+        };
+        if has_overrides {
+            for figure in &mut shown.figures {
+                start_throughput_axes_at_zero(figure);
+            }
+        }
+
+        let mut experiment = Self { scenario, results, shown };
+        let notes = experiment.common_notes();
+        let Results { options, backend, whole: is_checkable, .. } = &experiment.results;
+        let has_default_options = ["", " --quick"].contains(&&**options) && !backend.is_real();
+        for figure in &mut experiment.shown.figures {
+            let (command, name) =
+                if has_default_options { ("reproduce", &*figure.name) } else { ("run", &*scenario.name) };
+            figure.command = format!("{} bench {command} {name}{options}", paxos_server::args::called());
+            figure.notes.extend(notes.clone());
+            // The theoretical values assume the simulator's costs.
+            if backend.is_real() && !scenario.for_real {
+                figure.chart.remove_theory();
+            }
+        }
+
+        // Most scenarios' expected results assume a cluster of servers rather than processes that share one machine.
+        if !is_checkable || backend.is_real() != scenario.for_real {
+            experiment.shown.claims.clear();
+        }
+        // Results saved by an earlier version may be missing a curve that a claim needs.
+        if experiment.results.program != build_id() {
+            experiment.shown.claims.retain(|claim| !claim.found.contains("NaN"));
+        }
+        experiment
+    }
+
+    /// Returns the options that overrode the scenario's settings, as the user typed them. Empty if there were none.
+    pub fn changed(&self) -> String {
+        self.results.overrides()
+    }
+
+    /// Returns the notes that apply to every figure of the scenario. They follow the figure's own notes.
+    fn common_notes(&self) -> Vec<String> {
+        let Scenario { source, .. } = self.scenario;
+        let mut notes = Vec::new();
+        if !source.is_empty() && self.change().is_none() {
+            notes.push(format!("Based on {source}."));
+        }
+
+        let backend = &self.results.backend;
+        let backend = if backend.is_real() { backend.to_string() } else { "Simulated, with durable votes.".to_owned() };
+        notes.push(format!("{backend} Settings fingerprint: {:016x}.", self.fingerprint()));
+        notes
+    }
+
+    /// Describes the settings that the user overrode and the times that were derived from them. Returns `None` if there
+    /// are no overrides.
+    pub fn change(&self) -> Option<String> {
+        let overrides = self.changed();
+        let range_of = |time_of: fn(&Setting) -> Time| {
+            let times = || self.results.points.iter().map(|point| time_of(&point.cell.setting));
+            let [min, max] = [times().min(), times().max()].map(|time| format_time(time.unwrap_or(0)));
+            if min == max { min } else { format!("{min} to {max}") }
+        };
+
+        let is_counted = self.results.points.iter().all(|point| point.cell.setting.is_counted());
+        let length =
+            if is_counted { String::new() } else { format!(", measurement {}", range_of(|setting| setting.length)) };
+        let warm_up = range_of(|setting| setting.warm_up);
+        let election = range_of(|setting| setting.timing.election.0);
+        let heartbeat = range_of(|setting| setting.timing.heartbeat);
+        let client_timeout = range_of(|setting| setting.timing.patience);
+
+        let timeouts = format!(
+            "heartbeat interval {heartbeat}, minimum election timeout {election}, client timeout {client_timeout}"
+        );
+        (!overrides.is_empty()).then(|| format!("Changed: {overrides}. Warm-up {warm_up}{length}, {timeouts}."))
+    }
+
+    /// Returns a hash of the protocols and settings of all points. Identical points give the same hash.
+    pub fn fingerprint(&self) -> u64 {
+        let cells = self.results.points.iter().map(|point| &point.cell);
+        let points = cells.map(|cell| (cell.contender.name, &cell.panel, &cell.series, cell.x, &cell.setting));
+        let text = serde_json::to_string(&points.collect::<Vec<_>>()).expect("settings are plain data");
+
+        // The 64-bit FNV-1a hash.
+        text.bytes().fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3))
+    }
+}
