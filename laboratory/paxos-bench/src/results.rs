@@ -162,7 +162,7 @@ impl Results {
     /// and not repeated. Setting `stop` also interrupts the runs in progress, which are discarded.
     ///
     /// Every cell gets its first run before any gets its second, and so on, so that other programs on the machine
-    /// disturb all cells equally. Simulations run in parallel on all CPU cores, whereas runs on real nodes execute one
+    /// disturb all cells equally. Most simulations run on all CPU cores at once, whereas runs on real nodes execute one
     /// at a time. `progress` is called once per cell and seed, even if that run is skipped.
     ///
     /// A `--quick` simulation of rising request rates, without overrides, instead measures one rate after another. It
@@ -217,6 +217,7 @@ impl Results {
         stop: &AtomicBool,
         progress: &(dyn Fn() + Sync),
     ) {
+        let thread_count = self.thread_count();
         let points: Vec<_> = self.points.iter_mut().filter(|point| is_selected(&point.cell)).map(Mutex::new).collect();
         let backend = &self.backend;
         let jobs: Vec<(usize, u64)> =
@@ -241,7 +242,6 @@ impl Results {
             }
         };
 
-        let thread_count = if backend.is_real() { 1 } else { thread::available_parallelism().map_or(1, usize::from) };
         thread::scope(|scope| {
             for _ in 0..thread_count {
                 scope.spawn(worker);
@@ -252,6 +252,16 @@ impl Results {
             point.runs.sort_by_key(|run| run.seed);
             self.is_incomplete |= seeds.clone().any(|seed| point.needs_run(seed));
         }
+    }
+
+    /// Returns how many runs may be in progress at once. A run with large values holds hundreds of megabytes, so
+    /// `--quick` makes those one at a time.
+    fn thread_count(&self) -> usize {
+        let has_large_values = self.points.iter().any(|point| point.cell.setting.workload.payload >= LARGE_VALUE_BYTES);
+        if self.backend.is_real() || self.is_quick_simulation() && has_large_values {
+            return 1;
+        }
+        thread::available_parallelism().map_or(1, usize::from)
     }
 
     fn stops_at_overload(&self) -> bool {
@@ -353,3 +363,4 @@ pub(crate) fn build_id() -> String {
 
 const MIN_FAILOVER_RUNS: u64 = 40;
 const MIN_LOSSY_RUNS: u64 = 5;
+const LARGE_VALUE_BYTES: usize = 64 << 10;
