@@ -127,7 +127,7 @@ pub(super) const SITUATIONS: &[Situation] = &[
         position: Some(0.0),
         statistic: "gap-mean",
         figure: "crash-leader",
-        tie_factor: 1.5,
+        tie_factor: 2.0,
         min_runs: 5,
         expected_winners: &["cas", "epaxos"],
         reason: "A shared log waits for an election or a timeout, but independent keys carry on.",
