@@ -94,6 +94,13 @@ fn setup_warnings(figure: &str, text: &str) -> Vec<&'static str> {
         }
     }
 
+    // The book explains this one. It is quoted in full, so that any further point fails the test.
+    let text = text.replace(
+        "Limited by a benchmark setting: 2 points, such as Multi-Paxos, thrifty (rate=100000: compare with \
+         pipeline=1024)",
+        "",
+    );
+
     warnings.retain(|warning| text.contains(warning));
     warnings
 }

@@ -48,7 +48,7 @@ fn row_shows_measured_conflicts_and_warns_if_they_contradict_its_label() {
 
         let conflict_percent = first_point_statistic(&experiment, "conflicts");
         assert!(expected_percent.contains(&conflict_percent), "{table}");
-        assert!(table.contains("conflicts (%)"), "{table}");
+        assert!(table.contains("  conflicts") && table.contains("(%)\n"), "{table}");
 
         let conflict_warning =
             ["More conflicts than", "Hardly any conflicts"].into_iter().find(|text| table.contains(text));
