@@ -84,6 +84,8 @@ mod step;
 mod trace;
 mod watch;
 
+pub mod panics;
+
 #[cfg(feature = "random")]
 pub mod timed;
 

@@ -14,17 +14,13 @@
 //! others to different slots, so the minimiser uses the messages for the new slots in place of the old ones. Without
 //! this, counterexamples for a log would stay long.
 
-use std::{
-    hash::Hash,
-    mem::discriminant,
-    panic::{AssertUnwindSafe, catch_unwind},
-};
+use std::{hash::Hash, mem::discriminant};
 
 use paxos_messages::Observed;
 use paxos_process::NodeId;
 
 use crate::{
-    Choice, ChoiceOf, Invariant, Packet, Step, StepOf, World,
+    Choice, ChoiceOf, Invariant, Packet, Step, StepOf, World, panics,
     step::{choices_to_steps, steps_to_choices},
 };
 
@@ -345,7 +341,7 @@ fn replay<'a, P: Observed + Clone + Hash + 'a>(
         let Some(step) = recorded.resolve_in(&world, matching) else { continue };
         taken_steps.push(RecordedStep::new(step.clone(), &world));
 
-        let outcome = catch_unwind(AssertUnwindSafe(|| world.take_step(&step, &mut ())));
+        let outcome = panics::catch(|| world.take_step(&step, &mut ()));
         if outcome.is_err() {
             break;
         }

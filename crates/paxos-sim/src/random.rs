@@ -103,7 +103,8 @@ impl Random {
     }
 
     /// Runs `world` within `bounds`, appending each choice to `path`. Stops after `max_steps` choices, when nothing
-    /// more can happen, or when one of `invariants` is violated.
+    /// more can happen, or when one of `invariants` is violated. If a process panics, `path` ends with the choice that
+    /// caused the panic.
     #[inline(never)]
     pub fn run<P: Observed + Clone + Hash>(
         &mut self,
@@ -312,9 +313,10 @@ impl<P: Observed + Clone + Hash> Run<'_, P> {
 
     /// Makes `choice`, records it and checks the invariants.
     fn choose(&mut self, choice: ChoiceOf<P>) {
+        // Record the choice first, so that the path includes it even if the process panics.
+        self.path.push(choice.clone());
         self.world.apply_within(self.bounds, &choice, self.watch);
         self.tally.count(&choice);
-        self.path.push(choice);
         self.tally.violated = self.world.newly_violated(self.invariants);
     }
 

@@ -19,7 +19,7 @@ use std::{
     thread,
 };
 
-use paxos_sim::{Bounds, ChoiceOf, Invariant, World};
+use paxos_sim::{Bounds, ChoiceOf, Invariant, World, panics};
 
 use crate::{
     Checkable, Limits,
@@ -44,6 +44,15 @@ pub(crate) struct NewState {
 pub(crate) struct Expansion {
     pub(crate) new_states: Vec<NewState>,
     pub(crate) choices_tried: usize,
+    /// The choice that ended the expansion early, if any.
+    pub(crate) panic: Option<PanickingChoice>,
+}
+
+/// A choice that made a process panic.
+pub(crate) struct PanickingChoice {
+    parent: usize,
+    choice_index: usize,
+    pub(crate) message: String,
 }
 
 /// Expands batches of states, using one [`Walker`] per thread.
@@ -101,12 +110,20 @@ impl<'a, P: Checkable> Expander<'a, P> {
 
         let saved_children = saved.new_states.iter().take_while(|child| child.parent == first_state);
         let key = |child: &NewState| (child.fingerprint, child.choice_index);
-        distinct_children.map(key).eq(saved_children.map(key))
+        expansion.panic.is_none() && distinct_children.map(key).eq(saved_children.map(key))
     }
 
     /// Returns the `depth` choices that first led to `state`.
     pub(crate) fn path_to(&mut self, state: usize, depth: usize, steps: &Steps) -> Vec<ChoiceOf<P>> {
         self.walkers[0].path_to(state, depth, steps)
+    }
+
+    /// Returns the `depth` choices that led to the state before `panic`, followed by the choice that caused it.
+    pub(crate) fn path_to_panic(&mut self, panic: &PanickingChoice, depth: usize, steps: &Steps) -> Vec<ChoiceOf<P>> {
+        let mut path = self.path_to(panic.parent, depth, steps);
+        let entry = self.walkers[0].go_to(panic.parent, depth, steps).expect("the search has reached this state");
+        path.push(entry.choices[panic.choice_index].clone());
+        path
     }
 }
 
@@ -128,6 +145,11 @@ fn expand_in_parallel(batch: Range<usize>, mut workers: Vec<Worker<'_>>, stop: &
             let mut expansion = Expansion::default();
             for state in start..batch.end.min(start + STATES_PER_CHUNK) {
                 worker(state, &mut expansion);
+                if expansion.panic.is_some() {
+                    // Skip the later chunks. The earlier ones are already claimed, so the first failure is still found.
+                    next_chunk_start.fetch_max(batch.end, Ordering::Relaxed);
+                    break;
+                }
             }
             results.lock().expect("the lock is never poisoned").push((start, expansion));
         }
@@ -140,7 +162,6 @@ fn expand_in_parallel(batch: Range<usize>, mut workers: Vec<Worker<'_>>, stop: &
         let handles: Vec<_> = other_workers.iter_mut().map(|worker| scope.spawn(|| run_worker(worker))).collect();
         run_worker(local_worker);
         for handle in handles {
-            // If an assertion in a role fails, the panic must reach the caller of the search.
             handle.join().unwrap_or_else(|payload| resume_unwind(payload));
         }
     });
@@ -168,7 +189,10 @@ impl Expansion {
             }
 
             world.clone_from(&entry.world);
-            world.apply_within(bounds, choice, &mut ());
+            if let Err(message) = panics::catch(|| world.apply_within(bounds, choice, &mut ())) {
+                self.panic = Some(PanickingChoice { parent, choice_index, message });
+                return;
+            }
             if *status == SleepStatus::AsleepUnlessItWrites && !world.is_unsynced() {
                 continue;
             }

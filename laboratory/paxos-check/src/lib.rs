@@ -3,12 +3,14 @@
 //!
 //! Starting from one state of the cluster, the search tries every *choice* (a possible next step, such as delivering a
 //! message) that the [`Bounds`] allow. The bounds list the clients' requests and limit the faults. The search ends in
-//! one of three ways:
+//! one of four ways:
 //!
 //! - **An invariant is violated.** The search reports a *shortest* counterexample, because a breadth-first search has
 //!   already checked every shorter run within the bounds. That run may still contain a disk sync that has nothing to do
 //!   with the violation: once no more crashes are possible, a node with unsynced records must sync before the search
 //!   tries any other choice. The search therefore removes unnecessary choices before reporting the run.
+//! - **A process panics**, for example because one of its assertions fails. [`try_check`] returns the run that led
+//!   there, and [`check`] adds it to the panic's message.
 //! - **No new states remain, and no invariant was violated.** The invariants hold in every run within the bounds. This
 //!   is a proof, but only for these bounds and this code.
 //! - **A limit is reached.** No invariant has been violated so far, but a violation may exist in the unexplored states.
@@ -51,6 +53,7 @@
 
 mod search;
 
+mod error;
 mod expand;
 mod fingerprint_set;
 mod report;
@@ -59,9 +62,10 @@ mod state_file;
 mod steps;
 mod walk;
 
+pub use error::SearchError;
 pub use paxos_sim::Bounds;
 pub use report::{Limits, Progress, Report, Verdict};
-pub use search::{check, check_with_file};
+pub use search::{check, check_with_file, try_check};
 
 use std::hash::Hash;
 

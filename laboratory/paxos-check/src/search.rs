@@ -12,7 +12,8 @@ use std::{
 use paxos_sim::{Bounds, ChoiceOf, World, minimise};
 
 use crate::{
-    Checkable, Limits, Progress, Report, Verdict,
+    Checkable, Limits, Progress, Report, SearchError, Verdict,
+    error::file_error_or_panic,
     expand::{Expander, Expansion, NewState},
     fingerprint_set::FingerprintSet,
     report::resident_bytes,
@@ -24,13 +25,18 @@ use crate::{
 ///
 /// Calls `on_progress` after each batch of a few thousand states. Apart from its elapsed time and resident memory, the
 /// report doesn't depend on the number of threads.
+///
+/// # Panics
+///
+/// If a process panics. The message then also lists the steps that led there. [`try_check`] returns them instead.
 pub fn check<P: Checkable>(
     initial: &World<P>,
     bounds: &Bounds<P::Request>,
     limits: &Limits,
-    mut on_progress: impl FnMut(&Progress),
+    on_progress: impl FnMut(&Progress),
 ) -> Report<ChoiceOf<P>> {
-    run_search(initial, bounds, limits, None, &mut on_progress).expect("only a search with a state file can fail")
+    let result = try_check(initial, bounds, limits, None, on_progress);
+    result.map_err(|error| file_error_or_panic(error, initial)).expect("only a search with a state file can fail")
 }
 
 /// Like [`check`], but saves the search to the file at `path` as it runs. If the file already exists, the search
@@ -43,18 +49,43 @@ pub fn check<P: Checkable>(
 ///
 /// Fails if the file is in use by another search, was written by a different search or a different version of the code,
 /// or is damaged, or if the operating system reports an error. All complete batches remain in the file.
+///
+/// # Panics
+///
+/// If a process panics, as for [`check`].
 pub fn check_with_file<P: Checkable>(
     initial: &World<P>,
     bounds: &Bounds<P::Request>,
     limits: &Limits,
     (path, model): (&Path, &str),
-    mut on_progress: impl FnMut(&Progress),
+    on_progress: impl FnMut(&Progress),
 ) -> io::Result<Report<ChoiceOf<P>>> {
-    let description = state_file::describe_search(model, initial, bounds, &limits.invariants, STATES_PER_BATCH);
-    run_search(initial, bounds, limits, Some(StateFile::open(path, &description)?), &mut on_progress)
+    let result = try_check(initial, bounds, limits, Some((path, model)), on_progress);
+    result.map_err(|error| file_error_or_panic(error, initial))
 }
 
-/// Runs the search for [`check`] and [`check_with_file`].
+/// Like [`check`], but if a process panics, returns the run that led there. With a `state_file` and a model name, it
+/// saves and resumes the search as [`check_with_file`] does.
+///
+/// # Errors
+///
+/// Fails if a process panics or the state file can't be used.
+pub fn try_check<P: Checkable>(
+    initial: &World<P>,
+    bounds: &Bounds<P::Request>,
+    limits: &Limits,
+    state_file: Option<(&Path, &str)>,
+    mut on_progress: impl FnMut(&Progress),
+) -> Result<Report<ChoiceOf<P>>, SearchError<ChoiceOf<P>>> {
+    let mut file = None;
+    if let Some((path, model)) = state_file {
+        let description = state_file::describe_search(model, initial, bounds, &limits.invariants, STATES_PER_BATCH);
+        file = Some(StateFile::open(path, &description)?);
+    }
+    run_search(initial, bounds, limits, file, &mut on_progress)
+}
+
+/// The body of [`try_check`], which is compiled once per protocol rather than once per closure.
 #[inline(never)]
 fn run_search<P: Checkable>(
     initial: &World<P>,
@@ -62,7 +93,7 @@ fn run_search<P: Checkable>(
     limits: &Limits,
     file: Option<StateFile>,
     on_progress: &mut dyn FnMut(&Progress),
-) -> io::Result<Report<ChoiceOf<P>>> {
+) -> Result<Report<ChoiceOf<P>>, SearchError<ChoiceOf<P>>> {
     let mut search = Search::new(initial, file);
     let mut expander = Expander::new(initial, bounds, limits);
     let mut depth = 0;
@@ -90,6 +121,12 @@ fn run_search<P: Checkable>(
                     if state + 1 >= limits.states {
                         break 'search Verdict::NotExhaustive;
                     }
+                }
+
+                if let Some(panic) = expansion.panic {
+                    let path = expander.path_to_panic(&panic, depth, &search.steps);
+                    let progress = Box::new(search.progress(path.len(), search.steps.len() - level.start));
+                    return Err(SearchError::Panicked { message: panic.message, path, progress });
                 }
             }
 

@@ -237,6 +237,7 @@ fn read_batch(file: &mut impl io::Read, remaining_bytes: u64) -> io::Result<Batc
     let expansion = Expansion {
         new_states: new_states.collect(),
         choices_tried: usize::try_from(u64_at(4)).map_err(io::Error::other)?,
+        panic: None,
     };
     Ok(BatchRead::Complete { first_state: u64_at(12), expansion, elapsed: Duration::from_nanos(u64_at(20)), length })
 }

@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 use paxos_process::{NodeId, NodeSet};
 
 use super::{Command, Header, Instruction, Line, Links, Script, ScriptError, Which, missing, select_message};
-use crate::{Choice, ChoiceOf, Happening, Invariant, Scriptable, Step, Watch, World};
+use crate::{Choice, ChoiceOf, Happening, Invariant, Scriptable, Step, Watch, World, panics};
 
 /// The result of replaying a script.
 #[derive(Clone, Debug)]
@@ -36,7 +36,16 @@ impl Script {
     #[must_use]
     #[inline(never)]
     pub fn corrected<P: Scriptable>(&self, mut world: World<P>) -> Self {
-        self.comment_out_impossible(&mut |instruction| execute(instruction, &mut world, &mut (), &mut |_| {}).is_ok())
+        let mut has_panicked = false;
+        self.comment_out_impossible(&mut |instruction| {
+            // From a panic onwards, keep every command, so that a replay reaches the panic and reports it.
+            if has_panicked {
+                return true;
+            }
+            let result = panics::catch(|| execute(instruction, &mut world, &mut (), &mut |_| {}));
+            has_panicked = result.is_err();
+            !matches!(result, Ok(Err(_)))
+        })
     }
 
     /// The non-generic part of [`corrected`](Self::corrected). `try_execute` returns whether an instruction was
@@ -91,41 +100,67 @@ impl Script {
     /// # Errors
     ///
     /// The same as for [`replay`](Self::replay).
-    #[inline(never)]
     pub fn replay_judged<P: Scriptable>(
+        &self,
+        world: World<P>,
+        invariants: &[Invariant],
+        watch: &mut dyn Watch<P>,
+    ) -> Result<Replayed<P>, ScriptError> {
+        match self.replay_until_panic(world, invariants, watch)? {
+            (replayed, None) => Ok(replayed),
+            (_, Some(panic)) => panics::resume(panic.what),
+        }
+    }
+
+    /// Like [`replay_judged`](Self::replay_judged), but ends the run if a process panics, and then also returns the
+    /// command's line and the panic's message. The text includes what that command did before the panic.
+    ///
+    /// # Errors
+    ///
+    /// The same as for [`replay`](Self::replay).
+    #[inline(never)]
+    pub fn replay_until_panic<P: Scriptable>(
         &self,
         mut world: World<P>,
         invariants: &[Invariant],
         watch: &mut dyn Watch<P>,
-    ) -> Result<Replayed<P>, ScriptError> {
-        let (text, violated) = self.run_instructions(invariants, &mut |instruction, invariants| {
-            // Other commands name the message that arrives, so a line for its arrival would be redundant.
-            let show_arrivals =
-                matches!(instruction, Instruction::Command(Command::Deliver(Which::All) | Command::Stabilize));
-            let mut result_lines = ResultLines::<P>::new(show_arrivals);
-            let mut combined_watch = |happening: Happening<'_, P>| {
-                result_lines.add_event(&happening);
-                watch.see(happening);
-            };
+    ) -> Result<(Replayed<P>, Option<ScriptError>), ScriptError> {
+        let Transcript { text, violated, panic } =
+            self.run_instructions(invariants, &mut |instruction, invariants| {
+                // Other commands name the message that arrives, so a line for its arrival would be redundant.
+                let show_arrivals =
+                    matches!(instruction, Instruction::Command(Command::Deliver(Which::All) | Command::Stabilize));
+                let mut result_lines = ResultLines::<P>::new(show_arrivals);
+                let mut combined_watch = |happening: Happening<'_, P>| {
+                    result_lines.add_event(&happening);
+                    watch.see(happening);
+                };
 
-            // A command such as `stabilize` makes many choices, and a violation among them may no longer be visible at
-            // the end. For example, a value that was learned too early can still be chosen later. Check after every
-            // choice instead.
-            let mut violations = Vec::new();
-            let mut check_invariants = |world: &mut World<P>| violations.extend(world.all_newly_violated(invariants));
+                // A command such as `stabilize` makes many choices, and a violation among them may no longer be visible at
+                // the end. For example, a value that was learned too early can still be chosen later. Check after every
+                // choice instead.
+                let mut violations = Vec::new();
+                let mut check_invariants =
+                    |world: &mut World<P>| violations.extend(world.all_newly_violated(invariants));
 
-            execute(instruction, &mut world, &mut combined_watch, &mut check_invariants)?;
-            Ok((result_lines.finish(), violations))
-        })?;
-        Ok(Replayed { world, text, violated })
+                let result =
+                    panics::catch(|| execute(instruction, &mut world, &mut combined_watch, &mut check_invariants));
+                let panic_message = match result {
+                    Ok(Ok(())) => None,
+                    Ok(Err(obstacle)) => return Err(obstacle),
+                    Err(message) => Some(message),
+                };
+                Ok(Executed { result_lines: result_lines.finish(), violations, panic_message })
+            })?;
+        Ok((Replayed { world, text, violated }, panic))
     }
 
-    /// The non-generic part of a replay. Returns the `text` and `violated` fields of [`Replayed`].
+    /// The non-generic part of a replay.
     fn run_instructions(
         &self,
         invariants: &[Invariant],
         run_instruction: RunInstruction<'_>,
-    ) -> Result<(String, Vec<(Invariant, usize)>), ScriptError> {
+    ) -> Result<Transcript, ScriptError> {
         let mut text = String::new();
         let mut violated = Vec::new();
         let invariants: Vec<Invariant> = self.checkable(invariants).collect();
@@ -134,7 +169,7 @@ impl Script {
             _ = writeln!(text, "{source}");
             let Some(instruction) = instruction else { continue };
 
-            let (result_lines, violations) = run_instruction(instruction, &invariants)
+            let Executed { result_lines, violations, panic_message } = run_instruction(instruction, &invariants)
                 .map_err(|message| ScriptError { line: *number, what: message })?;
             text += &result_lines;
 
@@ -145,6 +180,10 @@ impl Script {
                     _ = writeln!(text, "    violates {invariant}");
                 }
             }
+
+            if let Some(message) = panic_message {
+                return Ok(Transcript { text, violated, panic: Some(ScriptError { line: *number, what: message }) });
+            }
         }
 
         if let Some(expected) = self.header.expect
@@ -154,7 +193,7 @@ impl Script {
                 format!("the script expects a violation of {expected}, but that invariant held throughout the run");
             return Err(ScriptError { line: 0, what: message });
         }
-        Ok((text, violated))
+        Ok(Transcript { text, violated, panic: None })
     }
 
     /// Returns those of `invariants` that a replay of this script can check.
@@ -169,9 +208,22 @@ impl Script {
     }
 }
 
-/// A callback that executes an instruction. It returns the result lines, and which of the given invariants were
-/// violated.
-type RunInstruction<'a> = &'a mut dyn FnMut(&Instruction, &[Invariant]) -> Result<(String, Vec<Invariant>), String>;
+/// The results of a replay that don't depend on the protocol's types.
+struct Transcript {
+    text: String,
+    violated: Vec<(Invariant, usize)>,
+    panic: Option<ScriptError>,
+}
+
+/// The results of one instruction.
+struct Executed {
+    result_lines: String,
+    violations: Vec<Invariant>,
+    panic_message: Option<String>,
+}
+
+/// A callback that executes an instruction and checks the given invariants.
+type RunInstruction<'a> = &'a mut dyn FnMut(&Instruction, &[Invariant]) -> Result<Executed, String>;
 
 /// Executes one instruction in `world`, or returns the reason why it is impossible. `after_choice` is passed on to
 /// [`execute_command`].

@@ -12,7 +12,7 @@ use crate::{Choice, ChoiceOf, Disk, Loopback, Scriptable, Step, StepOf, World, s
 /// matches `header`.
 ///
 /// Messages are identified by their text, so the script keeps working if the order of the network changes. A message's
-/// number is used only if its text wouldn't select it.
+/// number is used only if its text wouldn't select it. The last choice may be one that makes a process panic.
 ///
 /// # Panics
 ///
@@ -40,7 +40,7 @@ pub fn write_steps<P: Scriptable>(
     text += &format_header(header);
 
     // The world follows along, because a step's message index refers to the network at that point in the run.
-    for step in steps {
+    for (position, step) in steps.iter().enumerate() {
         let format_selector = |index: &usize| {
             let packet = &world.network()[*index];
             let selector = format!("{} {} {}", packet.from, packet.to, packet.message);
@@ -77,7 +77,11 @@ pub fn write_steps<P: Scriptable>(
             Step::Restore(id) => format!("restore {id}"),
         };
         _ = writeln!(text, "{line}");
-        world.take_step(step, &mut ());
+
+        // No line depends on the result of the last step, so it isn't taken, in case it makes a process panic.
+        if position + 1 < steps.len() || world.obstacle_of_step(step).is_some() {
+            world.take_step(step, &mut ());
+        }
     }
 
     text

@@ -483,6 +483,5 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
 /// Extracts the message from a caught panic's payload, or returns a placeholder if the payload isn't a string.
 #[must_use]
 pub fn panic_message(panic: &(dyn Any + Send)) -> &str {
-    let text = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());
-    text.unwrap_or("a panic without a message")
+    crate::panics::message(panic)
 }

@@ -1,0 +1,92 @@
+//! Tests that every way of running a process can report the run that made it panic.
+
+use std::num::NonZero;
+
+use paxos_basic::Replica;
+use paxos_check::{Limits, SearchError, check, try_check};
+use paxos_messages::single::Request;
+use paxos_process::{NodeId, NodeSet};
+use paxos_quorums::Quorums;
+use paxos_sim::{Bounds, ChoiceOf, Disk, Header, Random, Script, World, panics, write_path};
+
+const ASSERTION: &str = "Agreement: learned both";
+
+fn header() -> Header {
+    Header { disk: Disk::AtOnce, ..Header::new("basic", 3).unwrap() }
+}
+
+/// Returns a misconfigured cluster whose quorums don't intersect: n1 needs every promise but only one vote, and the
+/// other nodes need every vote but only one promise. A learner's assertion fails when it hears of a second value.
+fn world() -> World<Replica<char>> {
+    World::new(header().setting(), |id| {
+        let (promises, votes) = if id == NodeId(1) { (3, 1) } else { (1, 3) };
+        Replica::new(id, Quorums::flexible(NodeSet::first(3), promises, votes).unwrap())
+    })
+}
+
+fn bounds() -> Bounds<Request<char>> {
+    Bounds::requests(vec![(NodeId(2), Request::Propose('b'))])
+}
+
+/// The invariants are off, because they would end the search before the assertion fails.
+fn limits(threads: usize) -> Limits {
+    Limits { invariants: Vec::new(), threads: NonZero::new(threads).unwrap(), ..Limits::default() }
+}
+
+/// Returns a world in which n1 has learned its own value from a single vote.
+fn world_after_first_value() -> World<Replica<char>> {
+    let commands = "request n1 propose a\ndeliver\ndeliver\ndeliver n1 n1 Accept\ndeliver n1 n1 Accepted\n";
+    let script = write_path(&header(), "", world(), &[]) + commands;
+    Script::parse(&script).unwrap().replay(world(), &mut ()).unwrap().world
+}
+
+fn assert_panics_at_last_line(start: &World<Replica<char>>, path: &[ChoiceOf<Replica<char>>]) {
+    let text = write_path(&header(), "", start.clone(), path);
+    let script = Script::parse(&format!("{text}crash n1\n")).unwrap();
+
+    let (replayed, panic) = script.replay_until_panic(start.clone(), &[], &mut ()).unwrap();
+    let panic = panic.expect("the replay panics too");
+    assert_eq!(panic.line, text.lines().count());
+    assert!(panic.what.starts_with(ASSERTION), "{panic}");
+    assert!(!replayed.text.contains("crash n1"), "the run ends at the panic");
+
+    // Callers that don't ask for the panic must not mistake the run for a complete one.
+    for script in [script.corrected(start.clone()), script] {
+        assert_eq!(panics::catch(|| drop(script.replay(start.clone(), &mut ()))), Err(panic.what.clone()));
+    }
+}
+
+#[test]
+fn a_search_returns_the_same_run_with_any_number_of_threads() {
+    let start = world_after_first_value();
+    let [path, parallel_path] =
+        [1, 4].map(|threads| match try_check(&start, &bounds(), &limits(threads), None, |_| {}) {
+            Err(SearchError::Panicked { path, .. }) => path,
+            other => panic!("expected a panic, got {other:?}"),
+        });
+
+    assert_eq!(path, parallel_path);
+    assert_panics_at_last_line(&start, &path);
+}
+
+#[test]
+fn check_adds_the_steps_to_the_panic_message() {
+    let message = panics::catch(|| check(&world_after_first_value(), &bounds(), &limits(2), |_| {})).unwrap_err();
+
+    assert!(message.starts_with(ASSERTION), "{message}");
+    assert!(message.contains("Propose('b')") && message.contains("Deliver n2 → n3 Accept"), "{message}");
+    assert!(message.lines().last().unwrap().contains("Learn"), "{message}");
+}
+
+#[test]
+fn a_random_run_ends_with_the_choice_that_panicked() {
+    let start = world_after_first_value();
+    let path = (0..2_000).find_map(|seed| {
+        let mut path = Vec::new();
+        let result =
+            panics::catch(|| Random::new(seed).run(&mut start.clone(), &bounds(), &[], 99, &mut path, &mut ()));
+        result.is_err().then_some(path)
+    });
+
+    assert_panics_at_last_line(&start, &path.expect("one of these seeds panics"));
+}
