@@ -30,7 +30,6 @@ use crate::{Options, ProgressTracker};
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Replica<V> {
     // A field whose type has a module prefix belongs to the extension in that module, and is opaque to all others.
-    // Don't reorder the fields, because the model checker's saved searches contain replica hashes.
     pub(crate) id: NodeId,
     /// The log's initial quorums.
     pub(crate) quorums: Quorums,

@@ -26,8 +26,8 @@
 //! - **Threads** (`expand.rs`). The number of threads doesn't affect the result. On two cores, two threads are 1.7
 //!   times as fast as one.
 //! - **Resuming a search** (`state_file.rs`). The known states can be saved to a file, so that an interrupted search
-//!   can continue later. Start a new file whenever you change the code, because the search detects a change only if it
-//!   affects the first state in a batch of 8,192.
+//!   can continue later. After a change to the code, the search starts again, because the saved states say nothing
+//!   about the new code.
 //! - **No symmetry reduction.** Symmetry reduction treats two states as the same if they differ only in the names of
 //!   the nodes, but only nodes that don't propose are interchangeable. With four nodes, it would leave a fifth of the
 //!   states if there is one proposer, and half if there are two. However, computing the renamed states takes as much

@@ -43,12 +43,17 @@ pub fn check<P: Checkable>(
 /// resumes from it, and ends with the same result and the same numbers of states and choices as an uninterrupted
 /// search. `limits` may differ from the earlier search's, except for the invariants.
 ///
-/// `model` names the process being checked, to tell apart searches whose worlds and bounds look the same.
+/// `model` names the process being checked, to tell apart searches whose worlds and bounds look the same. It must
+/// include anything that is selected at run time and changes the process's behaviour.
+///
+/// Only the executable that wrote a file resumes from it, because other code may have other bugs. Another build starts
+/// the search again and prints a note about this to stderr. It leaves the file unchanged, and saves and resumes its own
+/// progress in `PATH.HASH`.
 ///
 /// # Errors
 ///
-/// Fails if the file is in use by another search, was written by a different search or a different version of the code,
-/// or is damaged, or if the operating system reports an error. All complete batches remain in the file.
+/// Fails if the file is in use by another search, was written by a different search or is damaged, or if the operating
+/// system reports an error. All complete batches remain in the file.
 ///
 /// # Panics
 ///

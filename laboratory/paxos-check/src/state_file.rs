@@ -12,23 +12,30 @@
 //! Numbers are little-endian. In a batch, `found` counts the new states, `tried` counts the choices, and `first` is the
 //! first state that was expanded. Each new state consists of its fingerprint (`u64`), its parent (`u32`), and the index
 //! of the choice that leads to it from that parent (`u16`). The text describes the search: the model, its setting,
-//! bounds and invariants, and the fingerprint of the initial state. It omits the limits, because a search may be
-//! resumed with different ones.
+//! bounds and invariants, the fingerprint of the initial state, the batch size and the build. It omits the limits,
+//! because a search may be resumed with different ones.
 //!
 //! Each batch is appended in a single write, once all its states have been expanded. A resumed search runs the usual
 //! loop but reads the batches from the file instead of expanding them, so it ends with the same counts. If the program
 //! is killed, the file may end with an incomplete batch, which the next search discards and expands again. Nothing in
 //! the file marks the end of a search: rerunning a finished search reads the whole file and produces the same report.
 //!
-//! Valid checksums don't show that the code being checked is unchanged. A resumed search therefore expands the first
-//! state of each batch again, and verifies that it leads to the same states as in the file.
+//! A file shows only that the invariants held for the code that wrote it, so a search trusts it only if the *build*, a
+//! hash of the executable, is the same. Any other build leaves the file unchanged and saves to its own file next to
+//! it. Files from version 0.10.0 and earlier have no `build` line, so they always belong to another build.
+//!
+//! One build can still run different processes under the same model name. As a partial check for that mistake, a
+//! resumed search expands the first state of each batch again and compares the result with the file.
 
 use std::{
+    env,
     fmt::Write as _,
-    fs::{File, OpenOptions, TryLockError},
+    fs::{self, File, OpenOptions, TryLockError},
+    hash::{DefaultHasher, Hasher as _},
     io::{self, BufReader, Read as _, Seek as _, SeekFrom, Write as _},
     ops::Range,
     path::{Path, PathBuf},
+    sync::OnceLock,
     time::Duration,
 };
 
@@ -55,8 +62,32 @@ pub(crate) struct StateFile {
 }
 
 impl StateFile {
-    /// Opens the state file for the search with this `description`, creating the file if it doesn't exist.
+    /// Opens the state file for the search with this `description`, creating the file if it doesn't exist. If
+    /// another build saved the same search at `path`, this opens a second file next to it and says so on stderr.
     pub(crate) fn open(path: &Path, description: &str) -> io::Result<Self> {
+        let build_line = format!("build {:016x}\n", executable_hash()?);
+        let description = format!("{description}{build_line}");
+
+        let is_from_another_build = read_description(path)
+            .is_some_and(|saved| search_lines(&saved) == search_lines(&description) && !saved.ends_with(&build_line));
+        if !is_from_another_build {
+            return Self::open_exactly(path, &description);
+        }
+
+        let own_path = path.with_added_extension(format!("{:08x}", crc32fast::hash(description.as_bytes())));
+        let action = if own_path.exists() { "resumes from" } else { "saves its progress to" };
+        _ = writeln!(
+            io::stderr(),
+            "note: {} was saved by another build, whose code may differ, so its states have to be checked again\n\
+             note: this build leaves that file unchanged and {action} {}",
+            path.display(),
+            own_path.display()
+        );
+        Self::open_exactly(&own_path, &description)
+    }
+
+    /// Opens or creates the file at `path`. An existing file must have exactly this `description`.
+    fn open_exactly(path: &Path, description: &str) -> io::Result<Self> {
         let cannot = |action| move |error| io_error(action, path, &error);
         let mut options = OpenOptions::new();
         let mut file =
@@ -268,6 +299,38 @@ pub(crate) fn describe_search<P: Checkable>(
     text
 }
 
+/// Returns the part of a description that the user selects. The rest can differ between builds.
+fn search_lines(description: &str) -> &str {
+    description.rsplit_once("\nworld ").map_or(description, |(selected, _)| selected)
+}
+
+/// Hashes the contents of the running executable, so that a copy of the program counts as the same build.
+fn executable_hash() -> io::Result<u64> {
+    static HASH: OnceLock<u64> = OnceLock::new();
+    if let Some(hash) = HASH.get() {
+        return Ok(*hash);
+    }
+
+    // On Linux, this link leads to the running program even if a rebuild has replaced its file.
+    let path = if cfg!(target_os = "linux") { PathBuf::from("/proc/self/exe") } else { env::current_exe()? };
+    let bytes = fs::read(&path).map_err(|error| io_error("identify this build by reading", &path, &error))?;
+
+    let mut hasher = DefaultHasher::new();
+    hasher.write(&bytes);
+    Ok(*HASH.get_or_init(|| hasher.finish()))
+}
+
+/// Returns the description in the file at `path`, if it has a valid header. Opening the file reports any other case.
+fn read_description(path: &Path) -> Option<String> {
+    if !path.is_file() {
+        return None;
+    }
+
+    let mut file_start = Vec::new();
+    File::open(path).ok()?.take(MAX_FILE_HEADER_BYTES).read_to_end(&mut file_start).ok()?;
+    decode_header(&file_start).ok().map(str::to_owned)
+}
+
 fn encode_header(description: &str) -> Vec<u8> {
     let length = u32::try_from(description.len()).expect("a description is short");
     let mut header = [MAGIC, &FORMAT_VERSION.to_le_bytes(), &length.to_le_bytes(), description.as_bytes()].concat();
@@ -276,21 +339,30 @@ fn encode_header(description: &str) -> Vec<u8> {
     header
 }
 
-/// Explains why a file that starts with `file_start` doesn't belong to the search with this `description`.
-fn explain_header_mismatch(file_start: &[u8], description: &str) -> String {
+/// Returns the description in a file that starts with `file_start`, or what is wrong with its header.
+fn decode_header(file_start: &[u8]) -> Result<&str, String> {
     let u32_at = |offset: usize| {
         file_start.get(offset..offset + 4).map(|bytes| u32::from_le_bytes(bytes.try_into().expect("four bytes")))
     };
     let (Some(version), Some(length), true) = (u32_at(8), u32_at(12), file_start.starts_with(MAGIC)) else {
-        return "is not a state file\nhelp: specify a new file, or one that an earlier search wrote".to_owned();
+        return Err("is not a state file\nhelp: specify a new file, or one that an earlier search wrote".to_owned());
     };
     if version != FORMAT_VERSION {
-        return format!("uses format version {version}, which this program doesn't support\n{RESTART_HELP}");
+        return Err(format!("uses format version {version}, which this program doesn't support\n{RESTART_HELP}"));
     }
 
     let saved = file_start[16..].get(..length as usize).and_then(|bytes| str::from_utf8(bytes).ok());
     let Some(saved) = saved.filter(|saved| file_start.starts_with(&encode_header(saved))) else {
-        return format!("has a damaged header\n{RESTART_HELP}");
+        return Err(format!("has a damaged header\n{RESTART_HELP}"));
+    };
+    Ok(saved)
+}
+
+/// Explains why a file that starts with `file_start` doesn't belong to the search with this `description`.
+fn explain_header_mismatch(file_start: &[u8], description: &str) -> String {
+    let saved = match decode_header(file_start) {
+        Ok(saved) => saved,
+        Err(problem) => return problem,
     };
 
     let differing_lines = saved.lines().zip(description.lines()).find(|(saved, current)| saved != current);
@@ -308,8 +380,8 @@ const RESTART_HELP: &str = "help: specify a new file to start the search from sc
 const MAGIC: &[u8] = b"PXSTATES";
 /// The version of the file format. Files with any other version are rejected.
 const FORMAT_VERSION: u32 = 1;
-/// How much of a file is read to explain why its header doesn't match.
-const MAX_FILE_HEADER_BYTES: u64 = 1 << 16;
+/// How much of a file is read to find the description in its header.
+const MAX_FILE_HEADER_BYTES: u64 = 1 << 20;
 /// The size of a batch's fixed fields and their checksum.
 const BATCH_HEADER_BYTES: usize = 32;
 /// The size of an encoded state: its fingerprint, its parent, and the index of the choice that led to it.

@@ -196,8 +196,50 @@ fn an_unusable_file_is_rejected_and_left_unchanged() {
     assert_search_rejected("basic", &bounds, &Limits::default(), "in use");
 }
 
-/// A file that a different version of the code wrote is rejected even though its checksums are valid. The test imitates
-/// such a file by changing the first new state in it.
+/// Imitates the files of other builds by editing the description: one whose executable differs, one whose states also
+/// hash differently, and one from a release that didn't record its build.
+#[test]
+fn another_builds_progress_is_kept_but_not_trusted() {
+    let limits = Limits { depth: 8, ..Limits::default() };
+    let expected = summary(&search_without_file(&limits));
+    let edits: [fn(&str) -> String; 3] = [
+        |text| text.replace("\nbuild ", "\nbuild 0"),
+        |text| text.replace("\nbuild ", "\nbuild 0").replace("\nworld ", "\nworld 0"),
+        |text| text[..=text.find("\nbuild ").expect("a build")].to_owned(),
+    ];
+
+    for edit in edits {
+        let (directory, file) = temp_state_file();
+        search_with_file(&file, &limits).expect("a new file");
+        let foreign_bytes = with_edited_description(&fs::read(&file).expect("the file"), edit);
+        fs::write(&file, &foreign_bytes).expect("the file");
+
+        // A search that is stopped from the start finds only the states that it reads from a file.
+        let stopped = Limits { stop: Arc::new(true.into()), ..limits.clone() };
+        let trusts_saved_states = || search_with_file(&file, &stopped).expect("the file opens").progress.states > 1;
+        assert!(!trusts_saved_states());
+        assert_eq!(summary(&search_with_file(&file, &limits).expect("the file opens")), expected);
+        assert!(trusts_saved_states(), "this build resumes its own progress");
+
+        assert!(fs::read(&file).expect("the file") == foreign_bytes);
+        assert_eq!(fs::read_dir(&directory).expect("the directory").count(), 2);
+
+        let agreement_only = Limits { invariants: vec![Invariant::Agreement], ..limits.clone() };
+        assert_rejected(&file, &foreign_bytes, "a different search", || search_with_file(&file, &agreement_only));
+    }
+}
+
+/// Returns a valid state file with the same batches as `bytes`, using the layout described in `src/state_file.rs`.
+fn with_edited_description(bytes: &[u8], edit: fn(&str) -> String) -> Vec<u8> {
+    let description_end = 16 + u32::from_le_bytes(bytes[12..16].try_into().expect("four bytes")) as usize;
+    let description = edit(str::from_utf8(&bytes[16..description_end]).expect("text"));
+
+    let header = [&bytes[..12], &(description.len() as u32).to_le_bytes(), description.as_bytes()].concat();
+    [&header[..], &crc32fast::hash(&header).to_le_bytes(), &bytes[description_end + 4..]].concat()
+}
+
+/// One build can run different code under the same model name. The test imitates such a file, whose checksums are
+/// valid, by changing the first new state in it.
 #[test]
 fn a_file_written_by_different_code_is_rejected() {
     let (_directory, file) = temp_state_file();

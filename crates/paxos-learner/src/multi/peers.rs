@@ -31,8 +31,7 @@ impl<V: Value> Learner<V> {
     }
 }
 
-/// Hashes nothing. The peers never change, and the model checker's saved searches contain hashes of learners, which
-/// must stay valid.
+/// Hashes nothing, because the peers never change.
 impl Hash for Peers {
     fn hash<H: Hasher>(&self, _: &mut H) {
         let Self(_) = self;

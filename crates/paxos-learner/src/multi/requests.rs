@@ -236,8 +236,7 @@ impl Layout {
     }
 }
 
-/// Hashes nothing unless the learner is fetching, so that the hashes of learners in the model checker's saved searches
-/// stay valid.
+/// Hashes nothing unless the learner is fetching.
 impl Hash for Requests {
     fn hash<H: Hasher>(&self, state: &mut H) {
         // `unsent` is empty between steps.

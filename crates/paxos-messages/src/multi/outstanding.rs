@@ -192,8 +192,7 @@ impl Outstanding {
 /// The maximum number of items that a timeout retries without evidence that they are lost.
 const MAX_BLIND_RETRIES: usize = 32;
 
-/// Adds nothing to the hash in the initial state, so that the state hashes in the model checker's saved searches stay
-/// valid.
+/// Adds nothing to the hash in the initial state.
 impl Hash for Outstanding {
     fn hash<H: Hasher>(&self, state: &mut H) {
         let Self {

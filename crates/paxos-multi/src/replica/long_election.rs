@@ -202,8 +202,7 @@ impl<V: Value> Replica<V> {
     }
 }
 
-/// Adds nothing to the hash until an election turns out to be long, so that the replica hashes in the model checker's
-/// saved searches stay valid.
+/// Adds nothing to the hash until an election turns out to be long.
 impl Hash for LongElection {
     fn hash<H: Hasher>(&self, state: &mut H) {
         let Self { is_enabled: _, received_pages, page_waits, stalled_intervals } = self;

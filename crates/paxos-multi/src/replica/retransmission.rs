@@ -258,8 +258,7 @@ impl<V: Value> Replica<V> {
 /// disk fetches values but sends no receipts.
 const MAX_TRACKED_REPLIES: usize = 256;
 
-/// Adds nothing to the hash if receipts are disabled, so that the replica hashes in the model checker's saved searches
-/// stay valid.
+/// Adds nothing to the hash if receipts are disabled.
 impl Hash for InFlight {
     fn hash<H: Hasher>(&self, state: &mut H) {
         let Self {

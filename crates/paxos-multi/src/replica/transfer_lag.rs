@@ -51,7 +51,7 @@ impl<V: Value> Replica<V> {
     }
 }
 
-/// Adds nothing to the hash, so that the replica hashes in the model checker's saved searches stay valid.
+/// Adds nothing to the hash.
 impl Hash for LagCheck {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }

@@ -248,7 +248,7 @@ pub struct SearchOptions {
     pub threads: Threads,
     /// Save the search's progress to this file, and resume from it if it exists. If the search is interrupted by
     /// Ctrl-C or killed, run the same command to resume it. If it reached a limit, also raise that limit. The file
-    /// takes 14 bytes per state
+    /// takes 14 bytes per state. Another build of this program starts the search again, and saves it to FILE.HASH
     #[arg(long, value_name = "FILE")]
     pub state_file: Option<PathBuf>,
     /// Save the counterexample to this file, as a script for `cargo paxos run` and `cargo paxos play` [default:

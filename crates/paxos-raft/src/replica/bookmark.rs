@@ -50,7 +50,7 @@ impl<V: Value> Replica<V> {
     }
 }
 
-/// Hashes nothing if there is no bookmark, so that the replica hashes in the model checker's saved searches stay valid.
+/// Hashes nothing if there is no bookmark.
 impl Hash for Bookmark {
     fn hash<H: Hasher>(&self, state: &mut H) {
         let Self(position) = self;

@@ -193,7 +193,7 @@ impl<V: Value> Replica<V> {
     }
 }
 
-/// Hashes nothing in the initial state, so that the replica hashes in the model checker's saved searches stay valid.
+/// Hashes nothing in the initial state.
 impl<V: Hash> Hash for Delays<V> {
     fn hash<H: Hasher>(&self, state: &mut H) {
         let Self { is_enabled: _, early_messages, pipelines } = self;

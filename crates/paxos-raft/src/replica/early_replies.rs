@@ -81,8 +81,7 @@ impl<V: Value> Replica<V> {
     }
 }
 
-/// Hashes nothing if early replies are disabled, so that the replica hashes in the model checker's saved searches stay
-/// valid.
+/// Hashes nothing if early replies are disabled.
 impl Hash for EarlyReplies {
     fn hash<H: Hasher>(&self, state: &mut H) {
         let Self { is_enabled, durable } = self;

@@ -24,8 +24,7 @@ impl SnapshotOrigin {
     pub(crate) const NONE: Self = Self { are_snapshots_equal: false, term: None };
 }
 
-/// Hashes nothing unless a multi-part snapshot is being received, so that the replica hashes in the model checker's
-/// saved searches stay valid.
+/// Hashes nothing unless a multi-part snapshot is being received.
 impl Hash for SnapshotOrigin {
     fn hash<H: Hasher>(&self, state: &mut H) {
         let Self { are_snapshots_equal: _, term } = self;

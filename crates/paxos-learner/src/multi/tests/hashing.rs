@@ -11,7 +11,6 @@ fn hash(learner: &Learner<u64>) -> u64 {
     BuildHasherDefault::<DefaultHasher>::new().hash_one(learner)
 }
 
-/// The hashes in the model checker's saved searches must stay valid.
 #[test]
 fn options_do_not_change_an_idle_learners_hash() {
     let learner = loss_detecting_learner().with_equal_snapshots(true).with_peers(NodeSet::first(5));
