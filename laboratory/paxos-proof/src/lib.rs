@@ -41,6 +41,7 @@ mod comparison;
 
 use std::fmt::Write as _;
 use std::fs;
+use std::path::Path;
 
 use self::counterexample::{Explainer, Failure};
 use self::trusted::induction::{self, Verdict};
@@ -178,12 +179,40 @@ fn read_sources(protocol: &Protocol, edits: &[Edit]) -> Result<Sources, String> 
         let Some(text) = sources.get_mut(file).filter(|text| text.matches(old).count() == 1) else {
             return Err(format!(
                 "cannot apply the edit: {file} must contain `{old}` exactly once\n\
-                 help: if you have modified that code, undo your changes first"
+                 help: if you have refactored that code, update its quotation in {}\n\
+                 help: if you changed it only as an experiment, undo your changes first",
+                find_quotations(&root, old)
             ));
         };
         *text = text.replace(old, new);
     }
     Ok(sources)
+}
+
+/// Lists the places where the wrong rules and the tests have `code` as a string literal.
+fn find_quotations(root: &Path, code: &str) -> String {
+    const RULES: &str = "laboratory/paxos-proof/src/wrong.rs";
+    const TESTS: &str = "laboratory/paxos-proof/tests/proof";
+
+    // This only improves an error message, so files that can't be read are skipped.
+    let mut files = vec![RULES.to_owned()];
+    for entry in fs::read_dir(root.join(TESTS)).into_iter().flatten().flatten() {
+        files.push(format!("{TESTS}/{}", entry.file_name().display()));
+    }
+    files.sort();
+
+    let literal = format!("{code:?}");
+    let mut places = Vec::new();
+    for file in files {
+        let Ok(text) = fs::read_to_string(root.join(&file)) else { continue };
+        for (number, line) in (1..).zip(text.lines()) {
+            if line.contains(&literal) {
+                places.push(format!("{file}:{number}"));
+            }
+        }
+    }
+
+    if places.is_empty() { format!("{RULES} or {TESTS}") } else { places.join(" and ") }
 }
 
 /// Returns the statements (claims, invariants and so on) that remain once the task's excluded invariants are removed.

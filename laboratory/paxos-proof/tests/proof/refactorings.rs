@@ -4,8 +4,22 @@
 //! Each edit has the form `(file, old, new)` and applies to the prover's in-memory copy of the source.
 
 use paxos_needs::needs;
+use paxos_proof::WRONG_RULES;
 
 use crate::{ACCEPTOR, EXIT_PROVED, EXIT_REJECTED, PROPOSER, prove_with_edits};
+
+#[test]
+fn an_outdated_quotation_is_reported_with_its_place() {
+    let (quotation, line) = ("code that the acceptor no longer has", line!());
+    let report = prove_with_edits("basic", &[(ACCEPTOR, quotation, "")]);
+    let advice = format!("update its quotation in laboratory/paxos-proof/tests/proof/refactorings.rs:{line}\n");
+    assert!(report.text().contains(&advice), "{}", report.text());
+
+    // The first edit stands for a refactoring of the code that a wrong rule quotes.
+    let rule = WRONG_RULES[0].edit;
+    let report = prove_with_edits("basic", &[(rule.file, rule.old, ""), (rule.file, rule.old, rule.new)]);
+    assert!(report.text().contains("its quotation in laboratory/paxos-proof/src/wrong.rs:"), "{}", report.text());
+}
 
 #[needs("z3")]
 #[test]
