@@ -145,6 +145,17 @@ pub const BENCH: Program = Program {
     build_notice: "Building the benchmark with optimisation. The first build takes a few minutes.",
 };
 
+/// The program for the `check` command.
+pub const CHECK: Program = Program {
+    package: "paxos-lenses",
+    profile: "quick",
+    build_options: &["--no-default-features"],
+    cargo_config: Some("laboratory/paxos-lenses/optimised.toml"),
+    executable_path: "quick/paxos-checker",
+    build_notice: "Building the model checker with optimisation. The first build takes several minutes.\n\
+                   To check an edit to a role, `cargo check-roles basic` (or multi, or small) is much faster.",
+};
+
 /// The program for the `play` command, and for mutants (protocols with one deliberate bug) and their scripts. It is
 /// small and doesn't need optimisation.
 pub const PLAY: Program = Program {
@@ -197,6 +208,6 @@ pub(crate) const OPTIMISED_ETCD: Program = Program {
 };
 
 const LABORATORY_BUILD_NOTICE: &str = "\
-This command belongs to the laboratory, which contains the searches and simulations.
+This command belongs to the laboratory, which contains the simulations and fault tests.
 Building the laboratory with optimisation. The first build takes several minutes.
 If you stop it with Ctrl-C, the next laboratory command will resume it.";

@@ -13,6 +13,7 @@ fn main() -> ExitCode {
             // Testing a single mutant (a protocol with one deliberate bug) doesn't need an optimised build.
             LaboratoryCommand::Mutants(flags) if flags.mutant.is_some() => launcher::run(&launcher::PLAY),
             LaboratoryCommand::Bench(flags) if !flags.runs_on_threads() => launcher::run(&launcher::BENCH),
+            LaboratoryCommand::Check(_) => launcher::run(&launcher::CHECK),
             LaboratoryCommand::Problems(_) => launcher::run(&launcher::PROBLEMS),
             _ => launcher::run(&launcher::FULL),
         },

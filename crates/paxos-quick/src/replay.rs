@@ -93,13 +93,13 @@ impl Run {
         invariants: &[Invariant],
     ) -> anyhow::Result<ExitCode> {
         self.replay_and_print(script, world.setting().quorums.members(), &|script, diagram| {
-            let replayed = script.replay_judged(world.clone(), invariants, diagram)?;
-            Ok(Replayed { text: replayed.text, violated: replayed.violated })
+            let (replayed, panic) = script.replay_until_panic(world.clone(), invariants, diagram)?;
+            Ok(Replayed { text: replayed.text, violated: replayed.violated, panic })
         })
     }
 
     /// Runs `replay` on the script, prints the outcome and returns the exit code, which is 1 if an invariant is
-    /// violated or the run's result isn't the expected one.
+    /// violated, a process panics or the run's result isn't the expected one.
     fn replay_and_print(
         &self,
         script: &Script,
@@ -133,23 +133,31 @@ impl Run {
             }
         };
 
-        let exit_code = ExitCode::from(u8::from(!replayed.violated.is_empty()));
+        let has_held = replayed.violated.is_empty() && replayed.panic.is_none();
+        let exit_code = ExitCode::from(u8::from(!has_held));
         if self.json {
             let as_json = |(invariant, line): &(Invariant, _)| json!({"invariant": invariant.name(), "line": line});
             let violated: Vec<_> = replayed.violated.iter().map(as_json).collect();
-            say(json!({"script": replayed.text, "diagram": diagram.text(), "violated": violated}));
+            let mut output = json!({"script": replayed.text, "diagram": diagram.text(), "violated": violated});
+            if let Some(ScriptError { line, what }) = replayed.panic {
+                output["panic"] = json!({"message": what, "line": line});
+            }
+            say(output);
             return Ok(exit_code);
         }
 
         say(replayed.text);
         if !self.no_diagram {
             say(diagram.text());
-            if replayed.violated.is_empty() {
+            if has_held {
                 say(HELD_MESSAGE);
             }
         }
         for (invariant, line) in &replayed.violated {
             on_stderr(format_args!("violated: {invariant}, starting at line {line}\n{}", invariant_note(*invariant)));
+        }
+        if let Some(ScriptError { line, what }) = replayed.panic {
+            on_stderr(format_args!("panicked at line {line}: {what}\n{PANIC_NOTE}"));
         }
         Ok(exit_code)
     }
@@ -158,6 +166,9 @@ impl Run {
 /// The verdict for a script that violates no invariant. The output of `paxos run` can itself be replayed as a script,
 /// and the parser skips this line because it starts with `held:`.
 pub const HELD_MESSAGE: &str = "held: every invariant was satisfied after every command";
+
+/// Follows the message of a process that panicked, whose location is often in code that the user hasn't changed.
+pub const PANIC_NOTE: &str = "note: an assertion often detects a bug in other code, so look at what the last steps did";
 
 /// Adds the command that couldn't be executed to the error from replaying `script`. An error that doesn't belong to a
 /// command is returned unchanged.
@@ -175,20 +186,7 @@ pub fn with_failed_command(script: &Script, error: ScriptError) -> ScriptError {
 /// Returns a note that explains what a violated invariant requires.
 #[must_use]
 pub fn invariant_note(invariant: Invariant) -> String {
-    let rule = match invariant {
-        Invariant::Agreement => "at most one value is chosen (in a log, one per slot)",
-        Invariant::Validity => "every chosen value is one that a client asked for, or a no-op",
-        Invariant::OnlyChosenIsLearned => "a node learns a value only after that value is chosen",
-        Invariant::PromisesOnlyGrow => "an acceptor never promises or votes in a lower ballot than it has before",
-        Invariant::OneValuePerBallot => "only one value is proposed and voted for in a ballot (in a log, per slot)",
-        Invariant::ChosenStaysChosen => "once a value is chosen, every higher ballot proposes that value",
-        Invariant::DurableBeforeVote => "a promise or vote is on disk before it is sent, and survives every restart",
-        Invariant::LogsArePrefixes => "every node delivers the slots in order and without gaps",
-        Invariant::FreshReads => "a read reflects everything that any node had delivered when it was requested",
-        Invariant::Visibility => "if two committed commands conflict, at least one depends on the other",
-        Invariant::SameOrder => "all nodes execute conflicting commands in the same order",
-    };
-    format!("note: {invariant} requires that {rule}")
+    format!("note: {invariant} requires that {}", invariant.requirement())
 }
 
 /// A [`paxos_sim::Replayed`] without its world, whose type depends on the protocol.
@@ -197,6 +195,8 @@ struct Replayed {
     text: String,
     /// Each violated invariant, with the line at which the violation starts.
     violated: Vec<(Invariant, usize)>,
+    /// The line at which a process panicked, with the panic's message.
+    panic: Option<ScriptError>,
 }
 
 /// Returns whether a script describes a single node's disk rather than a cluster.

@@ -95,6 +95,24 @@ impl Invariant {
         }
     }
 
+    /// Says what this invariant requires, as a clause for use in a message.
+    #[must_use]
+    pub const fn requirement(self) -> &'static str {
+        match self {
+            Self::Agreement => "at most one value is chosen (in a log, one per slot)",
+            Self::Validity => "every chosen value is one that a client asked for, or a no-op",
+            Self::OnlyChosenIsLearned => "a node learns a value only after that value is chosen",
+            Self::PromisesOnlyGrow => "an acceptor never promises or votes in a lower ballot than it has before",
+            Self::OneValuePerBallot => "only one value is proposed and voted for in a ballot (in a log, per slot)",
+            Self::ChosenStaysChosen => "once a value is chosen, every higher ballot proposes that value",
+            Self::DurableBeforeVote => "a promise or vote is on disk before it is sent, and survives every restart",
+            Self::LogsArePrefixes => "every node delivers the slots in order and without gaps",
+            Self::FreshReads => "a read reflects everything that any node had delivered when it was requested",
+            Self::Visibility => "if two committed commands conflict, at least one depends on the other",
+            Self::SameOrder => "all nodes execute conflicting commands in the same order",
+        }
+    }
+
     /// Returns the nodes that have violated this invariant. The set is empty if the invariant holds, or if its
     /// violations can't be attributed to a single node.
     #[must_use]

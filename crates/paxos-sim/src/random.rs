@@ -329,6 +329,16 @@ impl<P: Observed + Clone + Hash> Run<'_, P> {
 }
 
 impl Tally {
+    /// Counts the events in `path`, for a run that ended in a panic and therefore didn't return its tally.
+    #[must_use]
+    pub fn of<T, Q>(path: &[Choice<T, Q>]) -> Self {
+        let mut tally = Self::default();
+        for choice in path {
+            tally.count(choice);
+        }
+        tally
+    }
+
     const fn count<T, Q>(&mut self, choice: &Choice<T, Q>) {
         self.steps += 1;
         match choice {

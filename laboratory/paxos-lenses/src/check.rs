@@ -9,6 +9,7 @@ use std::process::ExitCode;
 use paxos_catalogue::Options;
 use paxos_messages::multi;
 use paxos_models::claims::competing_proposals;
+use paxos_mutants::{Mutant, visit};
 use paxos_process::NodeId;
 use paxos_quick::flags::{
     check::{Basic, Check, CheckCommand, Multi},
@@ -16,8 +17,6 @@ use paxos_quick::flags::{
 };
 use paxos_sim::Bounds;
 use serde_json::json;
-
-use paxos_play::{mutants::mutant_from_flag, worlds::visit};
 
 mod epaxos;
 mod exhaustive;
@@ -80,4 +79,9 @@ fn check_log(flags: &Multi, protocol: &'static str) -> anyhow::Result<ExitCode> 
     let search =
         ExhaustiveSearch { search_options, protocol, mutant, json_fields, setting, bounds, start_script: None };
     visit(protocol, mutant, &Options::default(), search)
+}
+
+/// Looks up the mutant that the command line names. `paxos-play` does the same, but `check` is built without it.
+fn mutant_from_flag(flag: Option<names::Mutant>) -> Option<Mutant> {
+    flag.map(|flag| flag.name().parse().expect("every mutant on the command line should exist"))
 }

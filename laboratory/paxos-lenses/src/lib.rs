@@ -17,16 +17,27 @@ use std::process::ExitCode;
 use paxos_quick::{Laboratory, LaboratoryCommand};
 
 mod check;
+#[cfg(feature = "all-commands")]
 mod corrupt;
+#[cfg(feature = "all-commands")]
 mod fuzz;
+#[cfg(feature = "all-commands")]
 mod maelstrom;
+#[cfg_attr(not(feature = "all-commands"), expect(dead_code, reason = "`check` needs only some of the helpers"))]
 mod reporting;
+#[cfg(feature = "all-commands")]
 mod sim;
+#[cfg(feature = "all-commands")]
 mod sweep;
+#[cfg(test)]
+mod testing;
+#[cfg(feature = "all-commands")]
 mod torture;
+#[cfg(feature = "all-commands")]
 mod trace;
 
 /// The laboratory's commands, which the full `paxos` binary passes to the command-line code in `paxos-quick`.
+#[cfg(feature = "all-commands")]
 pub const LABORATORY: Laboratory = Laboratory {
     title: "The laboratory",
     run_command: run,
@@ -34,7 +45,12 @@ pub const LABORATORY: Laboratory = Laboratory {
     replay: paxos_play::scripts::replay,
 };
 
+/// The laboratory with only the `check` command.
+#[cfg(not(feature = "all-commands"))]
+pub const LABORATORY: Laboratory = Laboratory { run_command: run, ..Laboratory::NONE };
+
 /// Dispatches `command` to the module or crate that implements it.
+#[cfg(feature = "all-commands")]
 fn run(command: LaboratoryCommand) -> anyhow::Result<ExitCode> {
     match command {
         LaboratoryCommand::Sim(flags) => sim::run(&flags),
@@ -52,7 +68,16 @@ fn run(command: LaboratoryCommand) -> anyhow::Result<ExitCode> {
     }
 }
 
+#[cfg(not(feature = "all-commands"))]
+fn run(command: LaboratoryCommand) -> anyhow::Result<ExitCode> {
+    match command {
+        LaboratoryCommand::Check(flags) => check::run(&flags),
+        other => (Laboratory::NONE.run_command)(other),
+    }
+}
+
 #[cfg(test)]
+#[cfg(feature = "all-commands")]
 mod tests {
     use std::{env, fmt::Write as _, fs};
 

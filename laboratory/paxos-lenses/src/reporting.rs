@@ -10,14 +10,12 @@ use std::{
 
 use anyhow::Context as _;
 use indicatif::ProgressBar;
-use paxos_board::Replay;
 use paxos_check::Progress;
-use paxos_play::OFFER;
 use paxos_quick::{
     output::{called, grouped, on_stderr, quoted, say},
     progress::styled_bar,
 };
-use paxos_sim::{ChoiceOf, Header, Script, Scriptable, World, write_path};
+use paxos_sim::{Invariant, Script, Scriptable, World};
 
 /// A terminal line that shows the progress of a search. It is hidden if `quiet` is set or stderr isn't a terminal.
 pub(crate) struct StatusLine {
@@ -116,17 +114,22 @@ pub(crate) fn format_memory(progress: &Progress) -> String {
     format!("{} MiB in memory{resident}{on_disk}", progress.bytes.div_ceil(1 << 20))
 }
 
-/// Formats a run as a script, with each command annotated with its effects. The run starts in the simulated cluster
-/// `world` and makes the choices in `path`.
-pub(crate) fn annotated_script<P: Scriptable>(
-    header: &Header,
-    description: &str,
-    world: &World<P>,
-    path: &[ChoiceOf<P>],
-) -> anyhow::Result<String> {
-    let unannotated = write_path(header, description, world.clone(), path);
-    let script = Script::parse(&unannotated).context("cannot read the script that was just written")?;
-    Ok(script.replay(world.clone(), &mut ()).context("cannot replay the run that was just found")?.text)
+/// Adds each command's effects to a script by replaying it in `world`. The last command may cause a panic.
+pub(crate) fn annotate<P: Scriptable>(script: &str, world: World<P>) -> anyhow::Result<String> {
+    let script = Script::parse(script).context("cannot read the script that was just written")?;
+    let result = script.replay_until_panic(world, &Invariant::ALL, &mut ());
+    let (replayed, _panic) = result.context("cannot replay the run that was just found")?;
+    Ok(replayed.text)
+}
+
+/// Saves a run that ends in a panic, like [`save_counterexample`]. The browser can't show its last step.
+pub(crate) fn save_panicking_run(
+    script: &str,
+    file: Option<&Path>,
+    default_name: &str,
+    json: bool,
+) -> anyhow::Result<()> {
+    save_script(script, file, default_name, json, |_, saved_file| print_run_hint(saved_file))
 }
 
 /// Saves a counterexample to `file`, or under `default_name` if the user didn't specify a file, and prints how to
@@ -136,6 +139,16 @@ pub(crate) fn save_counterexample(
     file: Option<&Path>,
     default_name: &str,
     json: bool,
+) -> anyhow::Result<()> {
+    save_script(script, file, default_name, json, print_play_hint)
+}
+
+fn save_script(
+    script: &str,
+    file: Option<&Path>,
+    default_name: &str,
+    json: bool,
+    print_hint: fn(&str, &str),
 ) -> anyhow::Result<()> {
     let saved_path = match file {
         Some(file) => fs::write(file, script).map(|()| file.to_owned()).map_err(add_path_to_error(file))?,
@@ -151,7 +164,7 @@ pub(crate) fn save_counterexample(
     };
 
     if !json {
-        print_play_hint(script, &saved_path.display().to_string());
+        print_hint(script, &saved_path.display().to_string());
     }
     Ok(())
 }
@@ -173,15 +186,31 @@ fn save_without_overwriting(name: &str, text: &str) -> io::Result<PathBuf> {
     }
 }
 
+/// Prints the command that replays a saved script in the terminal.
+pub(crate) fn print_run_hint(file: &str) {
+    say(format_args!("to replay the saved run: {} run {}", called(), quoted(file)));
+}
+
 /// Prints the command that opens the saved script in the browser, or the reason why the browser can't show it.
 pub(crate) fn print_play_hint(script: &str, file: &str) {
-    // Load the script as the interactive page would, without applying any of its commands.
-    match Replay::new(OFFER).show(script, Some(0), &[]) {
-        Ok(_) => say(format_args!("to step through the saved run in the browser: {} play {}", called(), quoted(file))),
-        Err(reason) => {
+    match why_unplayable(script) {
+        None => say(format_args!("to step through the saved run in the browser: {} play {}", called(), quoted(file))),
+        Some(reason) => {
             say(format_args!("the run was saved to {}, but the browser can't show it: {reason}", quoted(file)));
         }
     }
+}
+
+/// Loads the script as the interactive page would, without applying any of its commands, and returns any error.
+#[cfg(feature = "all-commands")]
+fn why_unplayable(script: &str) -> Option<String> {
+    paxos_board::Replay::new(paxos_play::OFFER).show(script, Some(0), &[]).err()
+}
+
+/// This build doesn't contain the page, so it leaves it to `play` to explain why it can't show a script.
+#[cfg(not(feature = "all-commands"))]
+const fn why_unplayable(_script: &str) -> Option<String> {
+    None
 }
 
 /// Formats a duration in milliseconds if it is under a second, and in seconds otherwise.

@@ -4,7 +4,14 @@
 
 mod kv;
 
-use std::{collections::BTreeMap, fmt::Display, hash::Hash, process::ExitCode, str::FromStr, sync::atomic::Ordering};
+use std::{
+    collections::BTreeMap,
+    fmt::Display,
+    hash::Hash,
+    process::ExitCode,
+    str::FromStr,
+    sync::atomic::{AtomicBool, Ordering},
+};
 
 use paxos_catalogue::{Decision, Graph, Make, Protocol, Visitor};
 use paxos_epaxos::Note;
@@ -17,10 +24,13 @@ use paxos_quick::{
     flags::sim::{Basic, Epaxos, Kv, Log, Sim, SimCommand, SimOptions},
     output::{UNDECIDED, say},
     progress,
-    replay::invariant_note,
+    replay::{PANIC_NOTE, invariant_note},
 };
 use paxos_quorums::{Quorums, Rule};
-use paxos_sim::{Bounds, Happening, Header, Invariant, Random, Scriptable, Setting, Tally, Trace, Watch, World};
+use paxos_sim::{
+    Bounds, ChoiceOf, Happening, Header, Invariant, Random, Scriptable, Setting, Tally, Trace, Watch, World, panics,
+    write_path,
+};
 use paxos_trace::Recorder;
 use serde::Serialize;
 use serde_json::json;
@@ -160,7 +170,7 @@ impl Visitor<String> for Simulation<'_, paxos_epaxos::Request<Note>> {
     type Output = anyhow::Result<ExitCode>;
 
     fn graph<P: Graph>(self, new_process: impl Make<P>) -> Self::Output {
-        self.run(new_process)
+        self.run(new_process, progress::stop_on_interrupt()?.as_ref())
     }
 }
 
@@ -168,7 +178,7 @@ impl Visitor<char> for Simulation<'_, single::Request<char>> {
     type Output = anyhow::Result<ExitCode>;
 
     fn decision<P: Decision<char>>(self, new_process: impl Make<P>) -> Self::Output {
-        self.run(new_process)
+        self.run(new_process, progress::stop_on_interrupt()?.as_ref())
     }
 }
 
@@ -176,7 +186,7 @@ impl Visitor<String> for Simulation<'_, multi::Request<String>> {
     type Output = anyhow::Result<ExitCode>;
 
     fn log<P: paxos_catalogue::Log<String>>(self, new_process: impl Make<P>) -> Self::Output {
-        self.run(new_process)
+        self.run(new_process, progress::stop_on_interrupt()?.as_ref())
     }
 }
 
@@ -197,11 +207,34 @@ struct Totals {
     cut_links: usize,
 }
 
-/// A run that violated an invariant.
+/// A run that violated an invariant or made a process panic.
 struct Failure {
     seed: u64,
-    invariant: Invariant,
+    cause: Cause,
     script: String,
+}
+
+enum Cause {
+    Violated(Invariant),
+    Panicked(String),
+}
+
+impl Failure {
+    /// Describes the run that makes `choices` in the new cluster `world`.
+    fn new<P: Scriptable>(
+        seed: u64,
+        cause: Cause,
+        header: Header,
+        world: World<P>,
+        choices: &[ChoiceOf<P>],
+    ) -> anyhow::Result<Self> {
+        let (expect, description) = match cause {
+            Cause::Violated(invariant) => (Some(invariant), format!("The run with seed {seed} violates {invariant}.")),
+            Cause::Panicked(_) => (None, format!("The run with seed {seed} makes a node panic.")),
+        };
+        let script = write_path(&Header { expect, ..header }, &description, world.clone(), choices);
+        Ok(Self { seed, cause, script: reporting::annotate(&script, world)? })
+    }
 }
 
 impl Totals {
@@ -221,9 +254,8 @@ impl Totals {
 }
 
 impl<Q: Value + Display + FromStr<Err: Display>> Simulation<'_, Q> {
-    /// Simulates consecutive seeds until one violates an invariant, then prints the results and saves any
-    /// counterexample.
-    fn run<P>(&self, new_process: impl Make<P>) -> anyhow::Result<ExitCode>
+    /// Simulates consecutive seeds until one fails or `stop` is set, then prints the results and saves any failing run.
+    fn run<P>(&self, new_process: impl Make<P>, stop: &AtomicBool) -> anyhow::Result<ExitCode>
     where
         P: Scriptable<Message: Serialize, Request = Q> + Hash,
     {
@@ -241,7 +273,7 @@ impl<Q: Value + Display + FromStr<Err: Display>> Simulation<'_, Q> {
         let record_file = record.as_deref().map(ResultFile::create).transpose()?;
         let mut recorder = record_file.map(|file| Recorder::of_world(file, &header));
 
-        let stop = progress::stop_on_interrupt()?;
+        panics::hide_caught();
         let bar = progress::bar("simulating", "runs", runs, json);
         let mut totals = Totals::default();
         let mut failure = None;
@@ -263,16 +295,18 @@ impl<Q: Value + Display + FromStr<Err: Display>> Simulation<'_, Q> {
             };
 
             let mut scheduler = (self.new_scheduler)(seed);
-            let tally =
-                scheduler.run(&mut world, &self.bounds, &Invariant::ALL, self.max_steps, &mut choices, &mut watch);
+            let result = panics::catch(|| {
+                scheduler.run(&mut world, &self.bounds, &Invariant::ALL, self.max_steps, &mut choices, &mut watch)
+            });
+            let (tally, cause) = match result {
+                Ok(tally) => (tally, tally.violated.map(Cause::Violated)),
+                Err(message) => (Tally::of(&choices), Some(Cause::Panicked(message))),
+            };
             totals.add_run(&tally, world.history().learned().len());
             bar.inc(1);
 
-            if let Some(invariant) = tally.violated {
-                let header = Header { expect: Some(invariant), ..header };
-                let description = format!("The run with seed {seed} violates {invariant}.");
-                let script = reporting::annotated_script(&header, &description, &new_world(), &choices)?;
-                failure = Some(Failure { seed, invariant, script });
+            if let Some(cause) = cause {
+                failure = Some(Failure::new(seed, cause, header, new_world(), &choices)?);
                 break;
             }
             if stop.load(Ordering::Relaxed) {
@@ -282,9 +316,13 @@ impl<Q: Value + Display + FromStr<Err: Display>> Simulation<'_, Q> {
         bar.finish_and_clear();
 
         let exit_code = self.print_results(&totals, failure.as_ref());
-        if let Some(Failure { seed, script, .. }) = failure {
+        if let Some(Failure { seed, cause, script }) = failure {
             let default_file_name = format!("{}-{seed}.script", self.protocol);
-            reporting::save_counterexample(&script, self.options.save.as_deref(), &default_file_name, json)?;
+            let save = match cause {
+                Cause::Violated(_) => reporting::save_counterexample,
+                Cause::Panicked(_) => reporting::save_panicking_run,
+            };
+            save(&script, self.options.save.as_deref(), &default_file_name, json)?;
         }
 
         recorder.map(Recorder::finish).transpose()?;
@@ -299,8 +337,11 @@ impl<Q: Value + Display + FromStr<Err: Display>> Simulation<'_, Q> {
         let SimOptions { seed: first_seed, runs: requested_runs, json, .. } = *self.options;
 
         let (verdict, exit_code, summary) = match failure {
-            Some(Failure { seed, invariant, .. }) => {
+            Some(Failure { seed, cause: Cause::Violated(invariant), .. }) => {
                 ("violated", 1, format!("violated: {invariant}, with seed {seed}\n{}", invariant_note(*invariant)))
+            }
+            Some(Failure { seed, cause: Cause::Panicked(message), .. }) => {
+                ("panicked", 1, format!("panicked with seed {seed}: {message}\n{PANIC_NOTE}"))
             }
             None if (*runs as u64) < requested_runs => {
                 ("stopped", UNDECIDED, format!("stopped after {runs} of {requested_runs} runs: no violation was found"))
@@ -309,8 +350,11 @@ impl<Q: Value + Display + FromStr<Err: Display>> Simulation<'_, Q> {
         };
 
         if json {
-            let violated = failure.map(|Failure { seed, invariant, script }| {
-                json!({"seed": seed, "invariant": invariant.name(), "script": script})
+            let violated = failure.map(|Failure { seed, cause, script }| match cause {
+                Cause::Violated(invariant) => json!({"seed": seed, "invariant": invariant.name(), "script": script}),
+                Cause::Panicked(message) => {
+                    json!({"seed": seed, "invariant": null, "panic": {"message": message}, "script": script})
+                }
             });
             say(json!({
                 "verdict": verdict, "protocol": self.protocol, "seed": first_seed, "runs": runs,
@@ -357,5 +401,30 @@ impl<Q: Value + Display + FromStr<Err: Display>> Simulation<'_, Q> {
         ));
         say(summary);
         exit_code
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::{assert_script_panics, misinformed_replica, parse_flags};
+
+    #[test]
+    fn a_panic_fails_the_simulation_and_saves_its_run() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let simulation = Simulation {
+            protocol: "basic",
+            mutant: None,
+            header_options: BTreeMap::new(),
+            options: &parse_flags(&["--seed", "7", "--save", file.path().to_str().unwrap()]),
+            max_steps: 400,
+            quorums: Quorums::majority(NodeSet::first(3)).unwrap(),
+            bounds: claims::competing_proposals(1),
+            new_scheduler: Random::new,
+        };
+
+        assert_eq!(simulation.run(misinformed_replica, &AtomicBool::new(false)).unwrap(), ExitCode::from(1));
+        assert!(std::fs::read_to_string(&file).unwrap().starts_with("# The run with seed 7 makes a node panic."));
+        assert_script_panics(file.path());
     }
 }

@@ -23,9 +23,10 @@ use std::{
 
 use paxos_quick::{
     flags::sweep::{self as sweep_flags, Sweep},
-    output::invalid,
+    output::{called, invalid},
     progress,
 };
+use paxos_sim::panics;
 use paxos_sweep::{Combination, ExtraOutputs, Faults, Plan};
 
 use self::{
@@ -161,7 +162,8 @@ pub(crate) fn run_seeds(
                 thread::sleep(POLL_INTERVAL);
             }
 
-            let seed_results = SeedResults::simulate(&plan.combination_for(seed), files);
+            // The simulator reports a panic during a step as a violation. This catches the rest, such as one at startup.
+            let seed_results = panics::catch(|| SeedResults::simulate(&plan.combination_for(seed), files));
             if sender.send((seed, seed_results)).is_err() {
                 break; // a seed has failed or a file can't be written, so no more results are needed
             }
@@ -169,6 +171,7 @@ pub(crate) fn run_seeds(
     };
     let worker = &worker;
 
+    let mut panic = None;
     thread::scope(|scope| {
         for _ in 0..thread_count {
             let sender = sender.clone();
@@ -177,11 +180,14 @@ pub(crate) fn run_seeds(
         drop(sender);
 
         for (seed, result) in receiver {
-            totals.add(seed, result);
+            match result {
+                Ok(results) => totals.add(seed, results),
+                Err(message) => panic = Some((seed, message)),
+            }
             lowest_pending_seed.store(totals.next_seed, Relaxed);
             bar.set_message(format!(", {} s simulated", totals.simulated_ms / 1_000));
             bar.inc(1);
-            if totals.write_error.is_some() || totals.violation.is_some() {
+            if panic.is_some() || totals.write_error.is_some() || totals.violation.is_some() {
                 break;
             }
         }
@@ -189,6 +195,13 @@ pub(crate) fn run_seeds(
     });
 
     bar.finish_and_clear();
+    if let Some((seed, message)) = panic {
+        let flags = plan.combination_for(seed).flags();
+        anyhow::bail!(
+            "the run with seed {seed} panicked: {message}\nhelp: repeat it with `{} sweep {flags}`",
+            called()
+        );
+    }
     Ok(totals)
 }
 

@@ -9,10 +9,10 @@ use paxos_lab_log::PROTOCOL as LAB_PROTOCOL;
 use paxos_mutants::{Exposure, History, Mutant, WrongService, run_disk_commands, store_world};
 use paxos_quick::{
     output::{on_stderr, say},
-    replay::{Replay, Run, is_disk_script},
+    replay::{PANIC_NOTE, Replay, Run, is_disk_script},
 };
 use paxos_server::args::usage;
-use paxos_sim::{Happening, Invariant, Script};
+use paxos_sim::{Happening, Invariant, Script, panics};
 use paxos_text::lines;
 use serde_json::json;
 
@@ -60,7 +60,7 @@ fn replay_with_client_history(flags: &Run, script: &Script, mutant: Mutant) -> a
     // ignored because the second one reports it, together with the steps that led to it.
     let mut history = History::default();
     let mut observer = |happening: Happening<'_, WrongService>| history.record(&happening);
-    drop(script.replay(world.clone(), &mut observer));
+    drop(script.replay_until_panic(world.clone(), &Invariant::ALL, &mut observer));
     let exit_code = flags.replay(script, world, &Invariant::ALL)?;
 
     match judge(&history.into_calls()).context("cannot check the script's client history")? {
@@ -84,9 +84,15 @@ fn replay_disk_script(flags: &Run, text: &str) -> anyhow::Result<ExitCode> {
         Some(mutant_name.parse::<Mutant>())
     });
 
-    let result = match mutant.transpose().and_then(|mutant| run_disk_commands(text, mutant)) {
-        Ok(result) => result,
+    let mutant = match mutant.transpose() {
+        Ok(mutant) => mutant,
         Err(error) => return Ok(usage(format!("{file_name}: {error}"))),
+    };
+
+    let result = match panics::catch(|| run_disk_commands(text, mutant)) {
+        Ok(Ok(result)) => result,
+        Ok(Err(error)) => return Ok(usage(format!("{file_name}: {error}"))),
+        Err(message) => return Ok(report_disk_panic(flags, text, mutant, &message)),
     };
 
     if flags.json {
@@ -102,4 +108,25 @@ fn replay_disk_script(flags: &Run, text: &str) -> anyhow::Result<ExitCode> {
         }
         None => Ok(ExitCode::from(u8::from(result.lost_data))),
     }
+}
+
+/// Prints a disk script up to the command that makes the node panic, which it finds by replaying shorter scripts.
+fn report_disk_panic(flags: &Run, text: &str, mutant: Option<Mutant>, message: &str) -> ExitCode {
+    panics::hide_caught();
+
+    let numbered_lines: Vec<_> = lines(text).collect();
+    let script_up_to = |last: usize| -> String {
+        let kept_lines = numbered_lines.iter().take_while(|(number, _)| *number <= last);
+        kept_lines.map(|(_, line)| format!("{line}\n")).collect()
+    };
+    let finishes = |last| panics::catch(|| run_disk_commands(&script_up_to(last), mutant)).is_ok();
+    let (line, _) = numbered_lines[numbered_lines.partition_point(|(number, _)| finishes(*number))];
+
+    if flags.json {
+        say(json!({"script": script_up_to(line), "violated": [], "panic": {"message": message, "line": line}}));
+    } else {
+        say(script_up_to(line));
+        on_stderr(format_args!("panicked at line {line}: {message}\n{PANIC_NOTE}"));
+    }
+    ExitCode::from(1)
 }

@@ -176,6 +176,7 @@ fn describe_shrinking(violation: &Violation, steps: usize, is_minimal: Option<bo
         (Violation::Invariant(_), None) => {
             "No steps were removed, because the leases depend on the timing of every step.".to_owned()
         }
+        (Violation::Panicked(_), None) => "The script ends where the panic occurred.".to_owned(),
         (_, None) => "Replaying this script won't report the failure, because a replay checks only invariants. \
                       The script ends where the run ended."
             .to_owned(),

@@ -173,18 +173,13 @@ impl<S: System<Process: Scriptable, Load: LoadResults>, const IS_SCRIPTABLE: boo
         header.quorums = initial_world.setting().quorums;
 
         let mut is_minimal = None;
-        match run.violation? {
-            Violation::Invariant(invariant) => {
-                header.expect = Some(invariant);
-                if let Some(should_continue) = should_continue {
-                    let minimised =
-                        minimise_steps(&initial_world, invariant, &steps, MAX_REPLAYED_STEPS, should_continue);
-                    steps = minimised.path;
-                    is_minimal = Some(minimised.is_least);
-                }
+        if let Violation::Invariant(invariant) = run.violation? {
+            header.expect = Some(invariant);
+            if let Some(should_continue) = should_continue {
+                let minimised = minimise_steps(&initial_world, invariant, &steps, MAX_REPLAYED_STEPS, should_continue);
+                steps = minimised.path;
+                is_minimal = Some(minimised.is_least);
             }
-            Violation::Panicked(_) => drop(steps.pop()), // the script ends before the step that causes the panic
-            _ => {}
         }
 
         let mut text = write_steps(&header, "", initial_world.clone(), &steps);

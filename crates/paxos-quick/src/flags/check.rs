@@ -107,8 +107,8 @@ tells you whether it was exhaustive.";
 /// The last paragraph of the help for each protocol's search.
 const EXIT_CODES_HELP: &str = "
 
-Exit code: 0 all invariants hold in every run; 1 an invariant is violated; 2 invalid arguments; 3 undecided: a limit \
-was reached first; 4 the command could not finish.";
+Exit code: 0 all invariants hold in every run; 1 an invariant is violated or a node panics; 2 invalid arguments; 3 \
+undecided: a limit was reached first; 4 the command could not finish.";
 
 impl Check {
     /// Checks that the flags are compatible. For a protocol, this builds the cluster's configuration and discards it.

@@ -44,8 +44,8 @@ Examples:
 /// The exit codes of the simulations that check only invariants.
 const INVARIANT_EXIT_CODES_HELP: &str = "
 
-Exit code: 0 all invariants held in every run; 1 an invariant was violated; 2 invalid arguments; 3 stopped before the \
-last run; 4 the command could not finish.";
+Exit code: 0 all invariants held in every run; 1 an invariant was violated or a node panicked; 2 invalid arguments; 3 \
+stopped before the last run; 4 the command could not finish.";
 
 /// The exit codes of the simulations that may check more than invariants.
 const CHECK_EXIT_CODES_HELP: &str = "

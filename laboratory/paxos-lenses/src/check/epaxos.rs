@@ -5,14 +5,13 @@ use std::{path::Path, process::ExitCode};
 
 use paxos_catalogue::{Options, acceptors};
 use paxos_epaxos::{CommandId, Note, Request};
-use paxos_mutants::Mutant;
-use paxos_play::{mutants::mutant_from_flag, worlds::visit};
+use paxos_mutants::{Mutant, visit};
 use paxos_process::NodeId;
 use paxos_quick::{flags::check::Epaxos, output::invalid};
 use paxos_sim::{Bounds, Script};
 use serde_json::json;
 
-use super::ExhaustiveSearch;
+use super::{ExhaustiveSearch, mutant_from_flag};
 
 /// Builds the cluster's configuration and its requests from the flags, and runs the search.
 pub(super) fn run(flags: &Epaxos) -> anyhow::Result<ExitCode> {

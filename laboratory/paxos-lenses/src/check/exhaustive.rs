@@ -1,10 +1,10 @@
 //! Runs the model checker on one protocol and prints the verdict: either the invariants hold, or a counterexample
-//! violates one, or the search stopped before it had covered every run.
+//! violates one or makes a node panic, or the search stopped before it had covered every run.
 
 use std::{fmt::Display, process::ExitCode, str::FromStr, sync::atomic::Ordering};
 
 use paxos_catalogue::{Decision, Graph, Log, Make, Subject, Visitor};
-use paxos_check::{Limits, Progress, Report, Verdict, check, check_with_file};
+use paxos_check::{Limits, Progress, Report, SearchError, Verdict, try_check};
 use paxos_messages::{multi, single};
 use paxos_mutants::Mutant;
 use paxos_process::Value;
@@ -13,9 +13,9 @@ use paxos_quick::{
     flags::check::{SearchOptions, SelfDelivery},
     output::{UNDECIDED, grouped, invalid, say},
     progress,
-    replay::invariant_note,
+    replay::{PANIC_NOTE, invariant_note},
 };
-use paxos_sim::{Bounds, Header, Invariant, Loopback, Script, Setting, World, write_path};
+use paxos_sim::{Bounds, ChoiceOf, Header, Invariant, Loopback, Script, Setting, World, panics, write_path};
 use serde_json::json;
 
 use crate::reporting::{self, StatusLine};
@@ -67,12 +67,17 @@ impl Visitor<String> for ExhaustiveSearch<'_, paxos_epaxos::Request<paxos_epaxos
 impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> ExhaustiveSearch<'_, Q> {
     /// Runs the search, prints the result and saves any counterexample.
     fn run<P: Subject<Request = Q>>(&self, new_process: impl Make<P>) -> anyhow::Result<ExitCode> {
+        panics::hide_caught();
+
         let Self { search_options: flags, protocol, mutant, setting, .. } = self;
         let initial_world = World::new(*setting, |id| new_process(id, setting.quorums));
         let world = match &self.start_script {
             Some(script) => {
-                let replayed = script.replay(initial_world.clone(), &mut ());
-                let replayed = replayed.map_err(|error| invalid(format_args!("--from: {error}")))?;
+                let replayed = script.replay_until_panic(initial_world.clone(), &Invariant::ALL, &mut ());
+                let (replayed, panic) = replayed.map_err(|error| invalid(format_args!("--from: {error}")))?;
+                if let Some(panic) = panic {
+                    anyhow::bail!("--from: a node panicked at {panic}\n{PANIC_NOTE}");
+                }
                 // Apart from lost disks, the script's steps don't count towards the search's bounds.
                 replayed.world.with_nothing_spent()
             }
@@ -89,68 +94,90 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> ExhaustiveSearch<
         reporting::check_writable(&[flags.save.as_deref()])?;
 
         let status_line = StatusLine::new("checking", flags.json);
-        let on_progress = |progress: &_| status_line.show_progress(progress);
-        let report = match &flags.state_file {
-            None => Ok(check(&world, &bounds, &limits, on_progress)),
-            Some(file) => {
-                let model_name =
-                    mutant.map_or_else(|| (*protocol).to_owned(), |mutant| format!("{protocol}, {}", mutant.name()));
-                check_with_file(&world, &bounds, &limits, (file, &model_name), on_progress)
-            }
-        };
+        let model_name =
+            mutant.map_or_else(|| (*protocol).to_owned(), |mutant| format!("{protocol}, {}", mutant.name()));
+        let state_file = flags.state_file.as_deref().map(|file| (file, model_name.as_str()));
+        let result = try_check(&world, &bounds, &limits, state_file, |progress| status_line.show_progress(progress));
         status_line.clear();
-        let report = report?;
 
-        let (counterexample, exit_code) = match &report.verdict {
-            Verdict::Violated { invariant, path } => {
-                let Setting { quorums, disk, loopback } = *setting;
-                let protocol = (*protocol).to_owned();
-                let mutant = mutant.map(|mutant| mutant.to_string());
-                let options = self.start_script.as_ref().map(|start| start.header.options.clone()).unwrap_or_default();
-                let header = Header { protocol, quorums, disk, loopback, mutant, options, expect: Some(*invariant) };
-
-                let description = format!("A shortest run that violates {invariant}: {}.", counted(path.len(), "step"));
-
-                // Insert the start script's commands after the blank line that ends the header, so that they precede
-                // the steps that the search found.
-                let mut start_commands = String::new();
-                if let Some(start_script) = &self.start_script {
-                    let (_header_lines, commands) = start_script.texts();
-                    start_commands.extend(commands.iter().map(|command| format!("{command}\n")));
-                }
-                let search_script = write_path(&header, &description, world, path);
-                let full_script = search_script.replacen("\n\n", &format!("\n\n{start_commands}"), 1);
-
-                // Replaying the script annotates each command with its effects.
-                let annotated = Script::parse(&full_script)?.replay(initial_world, &mut ())?;
-                (Some(annotated.text), 1)
+        let (outcome, path, progress) = match result {
+            Ok(Report { verdict, progress }) => match verdict {
+                Verdict::Holds => (Outcome::Holds, None, progress),
+                Verdict::NotExhaustive => (Outcome::NotExhaustive, None, progress),
+                Verdict::Violated { invariant, path } => (Outcome::Violated(invariant), Some(path), progress),
+            },
+            Err(SearchError::Panicked { message, path, progress, .. }) => {
+                (Outcome::Panicked(message), Some(path), *progress)
             }
-            Verdict::Holds => (None, 0),
-            Verdict::NotExhaustive => (None, UNDECIDED),
+            Err(error) => anyhow::bail!("{error}"),
+        };
+        let Some(path) = path else {
+            self.print(&outcome, &progress, &limits, None);
+            return Ok(ExitCode::from(if outcome == Outcome::Holds { 0 } else { UNDECIDED }));
         };
 
-        self.print(&report, &limits, counterexample.as_deref());
-        if let Some(script) = counterexample {
-            let default_file_name = format!("{}.script", mutant.map_or(*protocol, |mutant| mutant.name()));
+        let script = self.failing_script(outcome.invariant(), initial_world, world, &path)?;
+        self.print(&outcome, &progress, &limits, Some((&script, path.len())));
+
+        let default_file_name = format!("{}.script", mutant.map_or(*protocol, |mutant| mutant.name()));
+        if outcome.invariant().is_some() {
             reporting::save_counterexample(&script, flags.save.as_deref(), &default_file_name, flags.json)?;
+        } else {
+            reporting::save_panicking_run(&script, flags.save.as_deref(), &default_file_name, flags.json)?;
         }
-        Ok(ExitCode::from(exit_code))
+        Ok(ExitCode::from(1))
     }
 
-    /// Prints the verdict, the statistics and any counterexample, as text or as JSON.
-    fn print<C>(&self, report: &Report<C>, limits: &Limits, counterexample: Option<&str>) {
+    /// Formats a run that violates `invariant`, or ends in a panic if that is `None`. The search found `path` from
+    /// `start_world`, which is `initial_world` after the start script.
+    fn failing_script<P: Subject<Request = Q>>(
+        &self,
+        invariant: Option<Invariant>,
+        initial_world: World<P>,
+        start_world: World<P>,
+        path: &[ChoiceOf<P>],
+    ) -> anyhow::Result<String> {
+        let Setting { quorums, disk, loopback } = self.setting;
+        let protocol = self.protocol.to_owned();
+        let mutant = self.mutant.map(|mutant| mutant.to_string());
+        let options = self.start_script.as_ref().map(|start| start.header.options.clone()).unwrap_or_default();
+        let header = Header { protocol, quorums, disk, loopback, mutant, options, expect: invariant };
+
+        let steps = counted(path.len(), "step");
+        let description = match invariant {
+            Some(invariant) => format!("A shortest run that violates {invariant}: {steps}."),
+            None => format!("A run that makes a node panic: {steps}."),
+        };
+
+        // Insert the start script's commands after the blank line that ends the header, so that they precede the steps
+        // that the search found.
+        let mut start_commands = String::new();
+        if let Some(start_script) = &self.start_script {
+            let (_header_lines, commands) = start_script.texts();
+            start_commands.extend(commands.iter().map(|command| format!("{command}\n")));
+        }
+        let search_script = write_path(&header, &description, start_world, path);
+        let full_script = search_script.replacen("\n\n", &format!("\n\n{start_commands}"), 1);
+
+        reporting::annotate(&full_script, initial_world)
+    }
+
+    /// Prints the verdict, the statistics and any failing run, as text or as JSON. A run is given as its script and its
+    /// number of steps.
+    fn print(&self, outcome: &Outcome, progress: &Progress, limits: &Limits, failing_run: Option<(&str, usize)>) {
         let flags = self.search_options;
-        let progress = &report.progress;
+        let (counterexample, path_length) = failing_run.unzip();
+        let steps = path_length.map(|length| counted(length, "step")).unwrap_or_default();
+        let invariant = outcome.invariant().map(Invariant::name);
         let self_delivery =
             if self.setting.loopback == Loopback::AtOnce { SelfDelivery::AtOnce } else { SelfDelivery::InFlight };
 
-        let (verdict, invariant, path_length, summary) = match &report.verdict {
-            Verdict::Violated { invariant, path } => {
-                let steps = counted(path.len(), "step");
-                let text = format!("violated: {invariant}, after {steps}\n{}", invariant_note(*invariant));
-                ("violated", Some(invariant.name()), Some(path.len()), text)
+        let (verdict, summary) = match outcome {
+            Outcome::Violated(invariant) => {
+                ("violated", format!("violated: {invariant}, after {steps}\n{}", invariant_note(*invariant)))
             }
-            Verdict::Holds => {
+            Outcome::Panicked(message) => ("panicked", format!("panicked after {steps}: {message}\n{PANIC_NOTE}")),
+            Outcome::Holds => {
                 let coverage_note = match self_delivery {
                     SelfDelivery::InFlight => String::new(),
                     SelfDelivery::AtOnce if self.start_script.is_some() => {
@@ -164,11 +191,11 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> ExhaustiveSearch<
                     if flags.invariants.is_empty() { "an invariant" } else { "an invariant that you selected" };
                 let text =
                     format!("holds: no run within the search bounds violates {checked_invariants}{coverage_note}");
-                ("holds", None, None, text)
+                ("holds", text)
             }
-            Verdict::NotExhaustive => {
+            Outcome::NotExhaustive => {
                 let text = not_exhaustive_message(progress, limits, flags.state_file.is_some());
-                ("not exhaustive", None, None, text)
+                ("not exhaustive", text)
             }
         };
 
@@ -184,6 +211,9 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> ExhaustiveSearch<
             });
             if let (Some(fields), Some(protocol_fields)) = (output.as_object_mut(), self.json_fields.as_object()) {
                 fields.extend(protocol_fields.clone());
+            }
+            if let Outcome::Panicked(message) = outcome {
+                output["panic"] = json!({"message": message});
             }
             return say(output);
         }
@@ -203,6 +233,21 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> ExhaustiveSearch<
             progress.collision_chance()
         ));
         say(summary);
+    }
+}
+
+/// How a search ended: with a [`Verdict`], or with the message of a process that panicked.
+#[derive(PartialEq, Eq)]
+enum Outcome {
+    Holds,
+    NotExhaustive,
+    Violated(Invariant),
+    Panicked(String),
+}
+
+impl Outcome {
+    const fn invariant(&self) -> Option<Invariant> {
+        if let Self::Violated(invariant) = self { Some(*invariant) } else { None }
     }
 }
 
@@ -250,6 +295,25 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
+    use crate::testing::{assert_script_panics, misinformed_replica, parse_flags};
+
+    #[test]
+    fn a_panic_fails_the_search_and_saves_its_run() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let flags: paxos_quick::flags::check::Basic = parse_flags(&["--save", file.path().to_str().unwrap()]);
+        let search = ExhaustiveSearch {
+            search_options: &flags.search,
+            protocol: "basic",
+            mutant: None,
+            json_fields: json!({}),
+            setting: flags.setting("basic").unwrap(),
+            bounds: paxos_models::claims::competing_proposals(1),
+            start_script: None,
+        };
+
+        assert_eq!(search.run(misinformed_replica).unwrap(), ExitCode::from(1));
+        assert_script_panics(file.path());
+    }
 
     #[test]
     fn incomplete_search_reports_why_it_stopped() {

@@ -15,7 +15,7 @@ use paxos_text::{MAX_TEXT, json_value, read_file};
 use serde::{Deserialize, Serialize};
 
 use super::labels;
-use crate::reporting::{format_duration, print_play_hint};
+use crate::reporting::{format_duration, print_play_hint, print_run_hint};
 
 /// The results of a sweep or of one shard. The field names are the keys in the saved JSON.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -220,6 +220,8 @@ fn print_failure(failure: &Broken) {
         if let Ok(text) = fs::read_to_string(script_path) {
             print_play_hint(&text, script_path);
         }
+    } else if violation.starts_with("Panicked") {
+        print_run_hint(script_path);
     } else {
         // Replaying a script checks only the invariants, so it won't show this violation.
         say(format_args!(
