@@ -126,6 +126,8 @@ measure-builds() {
     first cargo test
     first cargo run --example basic_from_roles
     first cargo paxos mutants M2
+    first cargo check-roles basic
+    first cargo paxos check basic --proposers 1
     first cargo bench
     first cargo paxos bench run --quick --out "$work/report"
     first cargo build --release -p paxos-cli

@@ -162,6 +162,8 @@ const TEST_STEPS: &[Step] = &[
 const LOW_PRIORITY_STEPS: &[Step] = &[
     Step::new("cargo doc --workspace --no-deps --all-features --keep-going").with_env("RUSTDOCFLAGS", "-D warnings"),
     Step::new("cargo xtask book"),
+    // `cargo paxos check` builds this selection of features, which no test uses.
+    Step::new("cargo clippy --package paxos-lenses --no-default-features -- -D warnings"),
     Step::new(
         "cargo clippy --manifest-path laboratory/rivals/Cargo.toml --target-dir target --all-targets --all-features --keep-going -- -D warnings",
     ),
@@ -172,6 +174,7 @@ const LOW_PRIORITY_STEPS: &[Step] = &[
     Step::long(RIVALS_TEST_COMMAND).select_tests("--test=*"),
     Step::long("cargo test --workspace --features paxos-check/stateright").select_tests("--test second_opinion"),
     Step::long("cargo test --workspace").select_tests("--test generated -- --ignored"),
+    Step::long("cargo test --workspace").select_tests("--test check_roles -- --ignored"),
     Step::long("cargo xtask systems"),
     Step::long("cargo xtask released"),
 ];

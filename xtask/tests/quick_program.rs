@@ -94,6 +94,18 @@ fn later_programs_reuse_the_paxos_quick_build() {
 }
 
 #[test]
+fn the_model_checkers_build_only_what_they_need() {
+    let checker_crates = crate_list("paxos-lenses");
+    for name in ["paxos-bench", "paxos-fuzz", "paxos-play", "paxos-sweep", "paxos-torture", "rustls"] {
+        assert!(!checker_crates.contains(name), "`cargo paxos check` must not build {name}");
+    }
+
+    let example_crates = crate_list("searches");
+    let third_party: Vec<_> = example_crates.lines().filter(|name| !name.starts_with("paxos-")).collect();
+    assert_eq!(third_party, ["cfg-if", "crc32fast", "foldhash", "searches"], "these slow down `cargo check-roles`");
+}
+
+#[test]
 fn paxos_compare_rebuilds_only_the_packages_that_it_optimises() {
     let target_dir = tempfile::tempdir().unwrap();
 

@@ -77,7 +77,7 @@ impl FailureReporter for Explainer<'_> {
         text += &self.describe_violation(&notation, goal);
         if goal.world.is_some() && has_cluster {
             text += UNREACHABLE_NOTE;
-            text += if self.is_edited { SEARCH_EDITED_HELP } else { SEARCH_HELP };
+            text += &search_help(self.program.protocol.name, self.is_edited);
         }
 
         Ok(Some(Failure { name: goal_name(goal), text }))
@@ -275,10 +275,14 @@ fn describe_state(notation: &Notation, node: &Value, case: &Case) -> Outcome<Str
     Ok(text)
 }
 
+/// Suggests the command that model checks the code of this proof.
+fn search_help(proof: &str, is_edited: bool) -> String {
+    let protocol = if matches!(proof, "roles" | "learner") { "multi" } else { proof };
+    let first_step = if is_edited { "make the same edit in the source file, then " } else { "" };
+    format!("help: to search for a complete run, {first_step}use `cargo check-roles {protocol}`\n")
+}
+
 const UNREACHABLE_NOTE: &str = "\nnote: this counterexample assumes a state that may not occur in any real run\n";
-const SEARCH_HELP: &str = "help: to search for a complete run, use `cargo paxos check`\n";
-const SEARCH_EDITED_HELP: &str =
-    "help: to search for a complete run, make the same edit in the source file, then use `cargo paxos check`\n";
 
 /// A listing with more lines than this omits the lines of `replay`.
 const LONG_LISTING_THRESHOLD: usize = 10;

@@ -123,7 +123,7 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     (Both, "paxos-proof", "basic small"),
     (Both, "paxos-cluster-tests", "quick node"),
     (Both, "examples", ANYTHING),
-    (Both, "searches", "process messages quorums basic check sim"),
+    (Both, "searches", "process messages quorums basic multi small check sim"),
     // An example of an external program that needs only one role.
     (Both, "import_one_role", "acceptor"),
     // An example of an external program that needs a complete node.

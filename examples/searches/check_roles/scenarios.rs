@@ -1,0 +1,210 @@
+//! The situations that `cargo check-roles` searches.
+//!
+//! A single search with several leaders, timeouts and a crash would have many millions of states. Instead, each short
+//! search allows only a few events, and some start from a state that a script has prepared.
+
+use std::{fmt::Display, str::FromStr};
+
+use paxos_process::{NodeId, NodeSet};
+use paxos_sim::Bounds;
+
+/// A starting state for a cluster, and the events that can happen after it.
+pub(crate) struct Scenario {
+    pub(crate) description: &'static str,
+    pub(crate) nodes: u8,
+    /// The script commands that prepare the state, separated by semicolons. They never name a message, because an
+    /// edited role might not send it. On its own, `deliver` delivers everything that is in flight.
+    start: &'static [&'static str],
+    /// The requests, in order, each with the node that receives it.
+    requests: &'static [(u8, &'static str)],
+    timeouts: u32,
+    duplicates: u16,
+    crashes: u16,
+}
+
+const NO_EVENTS: Scenario =
+    Scenario { description: "", nodes: 3, start: &[], requests: &[], timeouts: 0, duplicates: 0, crashes: 0 };
+
+/// The scenarios for Basic Paxos.
+pub(crate) const SINGLE_DECREE: &[Scenario] = &[
+    Scenario { description: "two proposers", requests: &[(1, "propose a"), (2, "propose b")], ..NO_EVENTS },
+    Scenario {
+        description: "one node proposes twice, with a crash",
+        requests: &[(1, "propose a"), (1, "propose b")],
+        crashes: 1,
+        ..NO_EVENTS
+    },
+    Scenario {
+        description: "two proposers, with a crash",
+        requests: &[(1, "propose a"), (2, "propose b")],
+        crashes: 1,
+        ..NO_EVENTS
+    },
+    Scenario {
+        description: "two proposers, with a timeout",
+        requests: &[(1, "propose a"), (2, "propose b")],
+        timeouts: 1,
+        ..NO_EVENTS
+    },
+    Scenario {
+        description: "a third ballot, after votes for two values",
+        start: &[
+            "# Only n1 votes for a.",
+            "cut n1 n3; request n1 propose a; deliver; cut n1 n2; deliver",
+            "# n2 and n3 vote for b.",
+            "cut n2 n1; request n2 propose b; deliver; deliver; deliver; heal",
+        ],
+        requests: &[(3, "propose c")],
+        timeouts: 1,
+        ..NO_EVENTS
+    },
+    Scenario {
+        description: "late promises for an old ballot",
+        start: &[
+            "# The promises for n1 are delayed while n2 and n3 choose b.",
+            "request n1 propose a; deliver; cut n1; request n2 propose b; stabilize; heal",
+        ],
+        timeouts: 1,
+        ..NO_EVENTS
+    },
+    // With three nodes, any reply forms a quorum with the proposer itself, so miscounting the replies does no harm.
+    Scenario {
+        description: "a duplicated message in a minority",
+        nodes: 5,
+        start: &[
+            "# n1, n2 and n3 choose a.",
+            "cut n4; cut n5; request n1 propose a; stabilize; heal n4 n5; heal n5 n4",
+        ],
+        requests: &[(5, "propose b")],
+        duplicates: 1,
+        ..NO_EVENTS
+    },
+    Scenario {
+        description: "a late or duplicated vote",
+        nodes: 5,
+        start: &[
+            "# Only n1 and n2 vote for a.",
+            "cut n1 n4; cut n1 n5; request n1 propose a; deliver; cut n1 n3; deliver; deliver; heal n1 n3",
+        ],
+        timeouts: 1,
+        duplicates: 1,
+        ..NO_EVENTS
+    },
+];
+
+/// The scenarios for both versions of Multi-Paxos.
+pub(crate) const LOG: &[Scenario] = &[
+    Scenario {
+        description: "one leader, with a crash",
+        requests: &[(1, "campaign"), (1, "propose a")],
+        crashes: 1,
+        ..NO_EVENTS
+    },
+    Scenario {
+        description: "two leaders, one command each",
+        requests: &[(1, "campaign"), (1, "propose a"), (2, "campaign"), (2, "propose b")],
+        ..NO_EVENTS
+    },
+    Scenario {
+        description: "a failover with two open slots",
+        start: &["request n1 campaign; stabilize; request n1 propose a; request n1 propose b"],
+        requests: &[(2, "campaign"), (2, "propose c"), (2, "propose d")],
+        ..NO_EVENTS
+    },
+    Scenario {
+        description: "a failover, with a crash",
+        start: &["request n1 campaign; stabilize; request n1 propose a"],
+        requests: &[(2, "campaign"), (2, "propose b")],
+        crashes: 1,
+        ..NO_EVENTS
+    },
+    Scenario {
+        description: "a third ballot, after votes for two values",
+        start: TWO_VALUES,
+        requests: &[(3, "campaign")],
+        ..NO_EVENTS
+    },
+    // A leader goes through the promises in the order of their senders, so the older vote must also be tried last.
+    Scenario {
+        description: "the same, with the older vote at the last node",
+        start: &[
+            "# Only n3 votes for a.",
+            "cut n3 n1; request n3 campaign; stabilize; cut n3 n2; request n3 propose a",
+            "# n1 and n2 vote for b.",
+            "cut n2 n3; request n2 campaign; stabilize; request n2 propose b; deliver; heal",
+        ],
+        requests: &[(1, "campaign")],
+        ..NO_EVENTS
+    },
+    Scenario { description: "a timeout, after votes for two values", start: TWO_VALUES, timeouts: 1, ..NO_EVENTS },
+    Scenario {
+        description: "late promises for an old ballot",
+        start: &[
+            "# The promises for n1 are delayed while n2 and n3 choose b.",
+            "request n1 campaign; deliver; cut n1",
+            "request n2 campaign; stabilize; request n2 propose b; stabilize; heal",
+        ],
+        requests: &[(1, "campaign"), (1, "propose a")],
+        ..NO_EVENTS
+    },
+    Scenario {
+        description: "a read at a replaced leader",
+        start: &[
+            "request n1 campaign; stabilize; cut n2 n1",
+            "request n2 campaign; stabilize; request n2 propose b; stabilize; heal",
+        ],
+        requests: &[(1, "read 1")],
+        ..NO_EVENTS
+    },
+    Scenario {
+        description: "a late or duplicated vote",
+        nodes: 5,
+        start: &[
+            "# Only n1 and n2 vote for a.",
+            "cut n1 n4; cut n1 n5; request n1 campaign; stabilize",
+            "cut n1 n3; request n1 propose a; deliver; heal n1 n3; crash n1; restart n1",
+        ],
+        requests: &[(1, "campaign")],
+        duplicates: 1,
+        ..NO_EVENTS
+    },
+];
+
+const TWO_VALUES: &[&str] = &[
+    "# Only n1 votes for a.",
+    "cut n1 n3; request n1 campaign; stabilize; cut n1 n2; request n1 propose a",
+    "# n2 and n3 vote for b.",
+    "cut n2 n1; request n2 campaign; stabilize; request n2 propose b; deliver; heal",
+];
+
+impl Scenario {
+    /// Returns the script that creates the cluster and prepares the starting state.
+    pub(crate) fn start_script(&self, protocol: &str) -> String {
+        // Syncing the disk needs to be a separate step only if a node can crash before it.
+        let disk = if self.crashes == 0 { "disk at-once\n" } else { "" };
+        let mut script = format!("protocol {protocol}\nnodes {}\n{disk}loopback at-once\n\n", self.nodes);
+
+        for command in self.start.iter().flat_map(|line| line.split(';')) {
+            script += &format!("{}\n", command.trim());
+        }
+        script
+    }
+
+    /// Returns the bounds of the search, with requests of the protocol's type `Q`.
+    pub(crate) fn bounds<Q: FromStr<Err: Display>>(&self) -> Result<Bounds<Q>, String> {
+        let mut requests = Vec::new();
+        for (node, text) in self.requests {
+            let request = text.parse().map_err(|error| format!("invalid request `{text}`: {error}"))?;
+            requests.push((NodeId(*node), request));
+        }
+
+        Ok(Bounds {
+            ahead: 1,
+            fires: self.timeouts,
+            duplicates: self.duplicates,
+            crashes: self.crashes,
+            may_crash: NodeSet::first(self.nodes),
+            ..Bounds::requests(requests)
+        })
+    }
+}

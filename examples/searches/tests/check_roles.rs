@@ -1,0 +1,85 @@
+//! Tests `cargo check-roles` on the correct code, and on copies of the workspace in which one rule is broken.
+
+use std::{env, fs, path::Path, process::Command};
+
+use paxos_sim::Script;
+
+const PROGRAM: &str = env!("CARGO_BIN_EXE_check-roles");
+
+#[test]
+fn the_correct_roles_hold_within_the_listed_bounds() {
+    for protocol in ["basic", "multi", "small"] {
+        let output = Command::new(PROGRAM).arg(protocol).output().unwrap();
+        let verdict = String::from_utf8(output.stdout).unwrap();
+        assert!(output.status.success(), "{verdict}{}", String::from_utf8_lossy(&output.stderr));
+
+        let golden_file = format!("tests/output/{protocol}.txt");
+        if env::var_os("UPDATE_GOLDEN").is_some() {
+            fs::write(&golden_file, &verdict).unwrap();
+        }
+        assert_eq!(verdict, fs::read_to_string(golden_file).unwrap());
+    }
+}
+
+#[test]
+fn anything_but_one_protocol_is_rejected() {
+    for arguments in [&[][..], &["raft"], &["basic", "multi"]] {
+        let output = Command::new(PROGRAM).args(arguments).output().unwrap();
+        assert_eq!(output.status.code(), Some(2));
+        assert!(String::from_utf8_lossy(&output.stderr).contains("basic, multi or small"));
+    }
+}
+
+/// Each entry gives the protocol, a file in `crates`, the old and the new code, and the verdict. The first three are
+/// the exercises in `docs/src/checker.md`.
+#[rustfmt::skip]
+const EDITS: &[[&str; 5]] = &[
+    ["basic", "paxos-proposer/src/single.rs",
+        "reported.as_ref().map(|vote| vote.ballot) > highest.as_ref().map(|vote| vote.ballot)", "reported.is_some()",
+        "violated: ChosenStaysChosen"],
+    ["basic", "paxos-proposer/src/single.rs", "out.persist(Record::Round(ballot));", "", "violated: OneValuePerBallot"],
+    ["basic", "paxos-acceptor/src/single.rs", "vote.ballot < *promised", "false", "panicked: PromisesOnlyGrow"],
+    ["basic", "paxos-learner/src/single.rs", "entry(vote)", "entry(Vote { ballot: Ballot::FAST, ..vote })",
+        "violated: OnlyChosenIsLearned"],
+    ["multi", "paxos-acceptor/src/multi.rs", "out.persist(Record::Promised(ballot));", "", "violated: DurableBeforeVote"],
+    ["multi", "paxos-proposer/src/multi/election.rs", "other.ballot < vote.ballot", "false", "violated: ChosenStaysChosen"],
+    ["multi", "paxos-learner/src/multi/tally.rs", "if self.ballot == ballot {", "if self.ballot >= ballot {",
+        "violated: OnlyChosenIsLearned"],
+    ["small", "paxos-small/src/replica.rs", "max_by_key", "min_by_key", "violated: ChosenStaysChosen"],
+];
+
+#[test]
+#[ignore = "long"]
+fn an_edit_to_each_role_produces_a_failing_run() {
+    let workspace = tempfile::tempdir().unwrap();
+    copy_sources(Path::new("../.."), workspace.path());
+
+    for [protocol, file, old, new, verdict] in EDITS {
+        let path = workspace.path().join("crates").join(file);
+        let source = fs::read_to_string(&path).unwrap();
+        assert_eq!(source.matches(old).count(), 1, "{file} has changed, so update the quotation `{old}` in this test");
+        fs::write(&path, source.replace(old, new)).unwrap();
+
+        let mut cargo = Command::new(env!("CARGO"));
+        cargo.envs(["CARGO_TARGET_DIR", "CARGO_BUILD_BUILD_DIR"].map(|name| (name, workspace.path().join("target"))));
+        cargo.env_remove("CARGO_INCREMENTAL").current_dir(&workspace);
+        let output = cargo.args(["check-roles", protocol]).output().unwrap();
+        fs::write(&path, source).unwrap();
+
+        let errors = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.code() == Some(1) && errors.contains(verdict), "without `{old}`: {errors}");
+        assert!(Script::parse(&String::from_utf8_lossy(&output.stdout)).unwrap().has_commands());
+    }
+}
+
+fn copy_sources(from: &Path, to: &Path) {
+    fs::create_dir_all(to).unwrap();
+    for entry in fs::read_dir(from).unwrap() {
+        let name = entry.unwrap().file_name();
+        if from.join(&name).is_file() {
+            fs::copy(from.join(&name), to.join(&name)).unwrap();
+        } else if ![".git", "docs", "target"].iter().any(|skipped| name == *skipped) {
+            copy_sources(&from.join(&name), &to.join(&name));
+        }
+    }
+}
