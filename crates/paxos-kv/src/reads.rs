@@ -78,8 +78,7 @@ impl PendingReads {
     }
 }
 
-/// Hashes only the current confirmation's reads, without its ID, unless confirmations overlap. This keeps the state
-/// hashes that earlier model checker searches have saved valid.
+/// Hashes only the current confirmation's reads, without its ID, unless confirmations overlap.
 impl Hash for PendingReads {
     fn hash<H: Hasher>(&self, state: &mut H) {
         let Self { may_overlap, last_id, confirming, next_group, total_cost } = self;

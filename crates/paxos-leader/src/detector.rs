@@ -65,7 +65,7 @@ pub struct Detector {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct ProbesAtStart(bool);
 
-/// Adds nothing to the hash, so that the state hashes in saved model-checker searches stay valid.
+/// Adds nothing to the hash.
 impl Hash for ProbesAtStart {
     fn hash<H: Hasher>(&self, _: &mut H) {
         let Self(_) = self;

@@ -153,8 +153,7 @@ impl Handover {
     }
 }
 
-/// Adds nothing to the hash unless a request or a backoff is pending, so that the state hashes in saved model-checker
-/// searches stay valid.
+/// Adds nothing to the hash unless a request or a backoff is pending.
 impl Hash for Handover {
     fn hash<H: Hasher>(&self, state: &mut H) {
         let Self { is_enabled: _, backs_off: _, rounds, backoffs } = self;

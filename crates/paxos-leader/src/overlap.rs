@@ -62,8 +62,7 @@ impl OverlappingReads {
     }
 }
 
-/// Adds nothing to the hash if rounds don't overlap, so that the state hashes in saved model-checker searches stay
-/// valid.
+/// Adds nothing to the hash if rounds don't overlap.
 impl Hash for OverlappingReads {
     fn hash<H: Hasher>(&self, state: &mut H) {
         let Self(pending) = self;

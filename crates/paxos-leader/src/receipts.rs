@@ -55,8 +55,7 @@ impl Receipts {
     }
 }
 
-/// Adds nothing to the hash if receipts are disabled, so that the state hashes in saved model-checker searches stay
-/// valid.
+/// Adds nothing to the hash if receipts are disabled.
 impl Hash for Receipts {
     fn hash<H: Hasher>(&self, state: &mut H) {
         let Self(awaited_rounds) = self;

@@ -78,8 +78,8 @@ impl StateFile {
         let action = if own_path.exists() { "resumes from" } else { "saves its progress to" };
         _ = writeln!(
             io::stderr(),
-            "note: {} was saved by another build, whose code may differ, so its states have to be checked again\n\
-             note: this build leaves that file unchanged and {action} {}",
+            "note: {} was saved by another build, whose code may differ, so this build checks the states itself\n\
+             note: it leaves that file unchanged and {action} {}",
             path.display(),
             own_path.display()
         );

@@ -30,8 +30,7 @@ pub struct Keys<C: Command> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Totals([u64; 2]);
 
-/// Hashes nothing. The totals are derived from the cells, and the state hashes in saved model-checker searches don't
-/// include them.
+/// Hashes nothing, because the totals are derived from the cells.
 impl Hash for Totals {
     fn hash<H: Hasher>(&self, _: &mut H) {
         let Self(_) = self;

@@ -68,8 +68,7 @@ pub(crate) struct CatchUp {
     received_bytes: usize,
 }
 
-/// Leaves out the fields for quick fetches while that option is off, so that the state hashes in saved model-checker
-/// searches stay valid.
+/// Leaves out the fields for quick fetches while that option is off.
 impl Hash for CatchUp {
     fn hash<H: Hasher>(&self, state: &mut H) {
         let Self { committed_by_peer, last_fetch, backoff, resets_backoff, requested_ids, received_bytes } = self;

@@ -41,8 +41,7 @@ impl ShrinkTracker {
     }
 }
 
-/// Hashes nothing while the state is small, which keeps the state hashes that earlier model checker searches have saved
-/// valid.
+/// Hashes nothing while the state is small.
 impl Hash for ShrinkTracker {
     fn hash<H: Hasher>(&self, state: &mut H) {
         let Self { peak_bytes, is_snapshot_urgent, times_shrunk } = self;

@@ -12,7 +12,7 @@ use crate::State;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct UnhashedTuning(pub(super) Tuning);
 
-/// Hashes nothing, which keeps the state hashes that earlier model checker searches have saved valid.
+/// Hashes nothing.
 impl Hash for UnhashedTuning {
     fn hash<H: Hasher>(&self, _: &mut H) {
         let Self(_) = self;

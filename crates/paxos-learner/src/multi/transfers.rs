@@ -102,8 +102,7 @@ pub(super) fn is_opening_part(part: &SnapshotPart) -> bool {
     part.offset == 0 && part.part.len() < PART && part.total > PART as u64
 }
 
-/// Hashes nothing unless there is a multi-part transfer, so that the hashes of learners in the model checker's saved
-/// searches stay valid.
+/// Hashes nothing unless there is a multi-part transfer.
 impl Hash for Transfers {
     fn hash<H: Hasher>(&self, state: &mut H) {
         let Self { snapshots_are_equal: _, sender, started } = self;

@@ -158,8 +158,7 @@ impl<V: Value> Replica<V> {
     }
 }
 
-/// Hashes nothing unless a snapshot is being transferred, so that the replica hashes in the model checker's saved
-/// searches stay valid.
+/// Hashes nothing unless a snapshot is being transferred.
 impl Hash for SnapshotGaps {
     fn hash<H: Hasher>(&self, state: &mut H) {
         let Self { is_enabled: _, term, transfers, early_parts } = self;
