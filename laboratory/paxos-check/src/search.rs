@@ -113,7 +113,11 @@ fn run_search<P: Checkable>(
         for batch in batches(&level) {
             let remaining_in_level = level.end - batch.end;
             let choices_before = search.choices_tried;
-            for expansion in search.expand_or_load_batch(&mut expander, batch.clone(), depth)? {
+            let expansions = search.expand_or_load_batch(&mut expander, batch.clone(), depth)?;
+            // A panic that has been caught must be reported, even if it lies beyond the limit on states.
+            let has_panic = expansions.iter().any(|expansion| expansion.panic.is_some());
+
+            for expansion in expansions {
                 search.choices_tried += expansion.choices_tried;
                 for NewState { fingerprint, parent, choice_index, violated } in expansion.new_states {
                     let Some(state) = search.insert_state(fingerprint, parent, choice_index) else { continue };
@@ -123,7 +127,7 @@ fn run_search<P: Checkable>(
                         let path = minimise(initial, invariant, &path);
                         break 'search Verdict::Violated { invariant, path };
                     }
-                    if state + 1 >= limits.states {
+                    if state + 1 >= limits.states && !has_panic {
                         break 'search Verdict::NotExhaustive;
                     }
                 }

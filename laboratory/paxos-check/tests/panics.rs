@@ -90,3 +90,12 @@ fn a_random_run_ends_with_the_choice_that_panicked() {
 
     assert_panics_at_last_line(&start, &path.expect("one of these seeds panics"));
 }
+
+#[test]
+fn a_limit_does_not_hide_a_panic_that_has_happened() {
+    let start = world_after_first_value();
+    let search = |states| try_check(&start, &bounds(), &Limits { states, ..limits(1) }, None, |_| {});
+    let Err(SearchError::Panicked { progress, .. }) = search(usize::MAX) else { panic!("expected a panic") };
+
+    assert!(matches!(search(progress.states), Err(SearchError::Panicked { .. })));
+}
