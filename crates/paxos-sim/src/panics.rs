@@ -47,7 +47,7 @@ pub fn hide_caught() {
     }));
 }
 
-/// Continues a panic that [`catch`] has stopped, without printing its message for a second time.
+/// Continues a panic that [`catch`] has stopped, without printing its message a second time.
 pub(crate) fn resume(message: String) -> ! {
     if ARE_HIDDEN.load(Ordering::Relaxed) {
         panic!("{message}");

@@ -29,12 +29,12 @@ fn main() -> ExitCode {
         "small" => check_protocol("small", scenarios::LOG, |id, quorums| {
             paxos_small::Reads::new(paxos_small::Replica::<char>::new(id, quorums))
         }),
-        "-h" | "--help" => {
+        text if text.ends_with("-h") || text.ends_with("help") => {
             println!("{HELP}");
             Ok(ExitCode::SUCCESS)
         }
         _ => {
-            eprintln!("error: expected one protocol: basic, multi or small\nhelp: try `cargo check-roles basic`");
+            eprintln!("error: expected one protocol: basic, multi or small\nhelp: see `cargo check-roles --help`");
             Ok(ExitCode::from(2))
         }
     };
@@ -61,7 +61,8 @@ fn check_protocol<P: Checkable + Scriptable>(
 
         match search(world.clone(), &Script::parse(&script)?, scenario)? {
             Outcome::Holds { runs } => {
-                coverage += &format!("  {runs:<22}  {} nodes: {}\n", scenario.nodes, scenario.description)
+                let star = if scenario.start.is_empty() { "" } else { " *" };
+                coverage += &format!("  {runs:<22}  {} nodes: {}{star}\n", scenario.nodes, scenario.description);
             }
             Outcome::Fails { commands } => {
                 script += &commands;
@@ -134,8 +135,9 @@ fn print_failure<P: Scriptable>(world: World<P>, script: &Script) -> Result<(), 
 }
 
 const NOT_COVERED: &str = "\
-note: messages can be lost or reordered, but a node receives its own messages immediately
-note: not covered: liveness, other quorums, checkpoints, snapshots, batching, lost disks and membership changes
+* starts from a prepared state, and counts its steps from there
+note: messages can be lost or reordered, but requests are in order and a node receives its own messages immediately
+note: not covered: liveness, `learn` requests, other quorums, compaction, batching, lost disks and membership changes
 help: to choose your own bounds, edit examples/searches/check_roles/scenarios.rs or see `cargo paxos check --help`";
 
 const HELP: &str = "\

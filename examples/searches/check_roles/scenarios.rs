@@ -1,7 +1,8 @@
 //! The situations that `cargo check-roles` searches.
 //!
 //! A single search with several leaders, timeouts and a crash would have many millions of states. Instead, each short
-//! search allows only a few events, and some start from a state that a script has prepared.
+//! search allows only a few events, and some start from a state that a script has prepared. Links that the
+//! script leaves cut stay cut. `crates/paxos-sim/src/script.rs` lists the commands of a script.
 
 use std::{fmt::Display, str::FromStr};
 
@@ -14,16 +15,27 @@ pub(crate) struct Scenario {
     pub(crate) nodes: u8,
     /// The script commands that prepare the state, separated by semicolons. They never name a message, because an
     /// edited role might not send it. On its own, `deliver` delivers everything that is in flight.
-    start: &'static [&'static str],
+    pub(crate) start: &'static [&'static str],
     /// The requests, in order, each with the node that receives it.
     requests: &'static [(u8, &'static str)],
     timeouts: u32,
     duplicates: u16,
+    /// If this isn't zero, disks sync only in a `sync` or `stabilize` step, even during `start`.
     crashes: u16,
+    /// The only node that can crash, or `None` for any node.
+    crashing_node: Option<u8>,
 }
 
-const NO_EVENTS: Scenario =
-    Scenario { description: "", nodes: 3, start: &[], requests: &[], timeouts: 0, duplicates: 0, crashes: 0 };
+const NO_EVENTS: Scenario = Scenario {
+    description: "",
+    nodes: 3,
+    start: &[],
+    requests: &[],
+    timeouts: 0,
+    duplicates: 0,
+    crashes: 0,
+    crashing_node: None,
+};
 
 /// The scenarios for Basic Paxos.
 pub(crate) const SINGLE_DECREE: &[Scenario] = &[
@@ -80,7 +92,7 @@ pub(crate) const SINGLE_DECREE: &[Scenario] = &[
         ..NO_EVENTS
     },
     Scenario {
-        description: "a late or duplicated vote",
+        description: "a late or duplicated vote, with two nodes cut off",
         nodes: 5,
         start: &[
             "# Only n1 and n2 vote for a.",
@@ -106,6 +118,21 @@ pub(crate) const LOG: &[Scenario] = &[
         ..NO_EVENTS
     },
     Scenario {
+        description: "a leader crashes and campaigns again",
+        requests: &[(1, "campaign"), (1, "propose a"), (1, "campaign"), (1, "propose b")],
+        crashes: 1,
+        crashing_node: Some(1),
+        ..NO_EVENTS
+    },
+    Scenario {
+        description: "a leader crashes before its own promise is synced",
+        start: &["request n1 campaign; sync; deliver"],
+        requests: &[(1, "propose a"), (1, "campaign"), (1, "propose b")],
+        crashes: 1,
+        crashing_node: Some(1),
+        ..NO_EVENTS
+    },
+    Scenario {
         description: "a failover with two open slots",
         start: &["request n1 campaign; stabilize; request n1 propose a; request n1 propose b"],
         requests: &[(2, "campaign"), (2, "propose c"), (2, "propose d")],
@@ -126,7 +153,7 @@ pub(crate) const LOG: &[Scenario] = &[
     },
     // A leader goes through the promises in the order of their senders, so the older vote must also be tried last.
     Scenario {
-        description: "the same, with the older vote at the last node",
+        description: "a third ballot, with the older vote at the last node",
         start: &[
             "# Only n3 votes for a.",
             "cut n3 n1; request n3 campaign; stabilize; cut n3 n2; request n3 propose a",
@@ -157,7 +184,7 @@ pub(crate) const LOG: &[Scenario] = &[
         ..NO_EVENTS
     },
     Scenario {
-        description: "a late or duplicated vote",
+        description: "a late or duplicated vote, with two nodes cut off",
         nodes: 5,
         start: &[
             "# Only n1 and n2 vote for a.",
@@ -194,6 +221,10 @@ impl Scenario {
     pub(crate) fn bounds<Q: FromStr<Err: Display>>(&self) -> Result<Bounds<Q>, String> {
         let mut requests = Vec::new();
         for (node, text) in self.requests {
+            if !(1..=self.nodes).contains(node) {
+                return Err(format!("invalid request `{text}`: there is no node n{node}"));
+            }
+
             let request = text.parse().map_err(|error| format!("invalid request `{text}`: {error}"))?;
             requests.push((NodeId(*node), request));
         }
@@ -203,7 +234,7 @@ impl Scenario {
             fires: self.timeouts,
             duplicates: self.duplicates,
             crashes: self.crashes,
-            may_crash: NodeSet::first(self.nodes),
+            may_crash: self.crashing_node.map_or(NodeSet::first(self.nodes), |node| NodeSet::only(NodeId(node))),
             ..Bounds::requests(requests)
         })
     }

@@ -43,6 +43,7 @@ const EDITS: &[[&str; 5]] = &[
         "violated: OnlyChosenIsLearned"],
     ["multi", "paxos-acceptor/src/multi.rs", "out.persist(Record::Promised(ballot));", "", "violated: DurableBeforeVote"],
     ["multi", "paxos-proposer/src/multi/election.rs", "other.ballot < vote.ballot", "false", "violated: ChosenStaysChosen"],
+    ["multi", "paxos-proposer/src/multi.rs", "out.persist(Record::Round(ballot));", "", "violated: OneValuePerBallot"],
     ["multi", "paxos-learner/src/multi/tally.rs", "if self.ballot == ballot {", "if self.ballot >= ballot {",
         "violated: OnlyChosenIsLearned"],
     ["small", "paxos-small/src/replica.rs", "max_by_key", "min_by_key", "violated: ChosenStaysChosen"],

@@ -162,7 +162,7 @@ pub(crate) fn run_seeds(
                 thread::sleep(POLL_INTERVAL);
             }
 
-            // The simulator reports a panic during a step as a violation. This catches the rest, such as one at startup.
+            // A panic during a step becomes a violation. This catches the others, such as one at startup.
             let seed_results = panics::catch(|| SeedResults::simulate(&plan.combination_for(seed), files));
             if sender.send((seed, seed_results)).is_err() {
                 break; // a seed has failed or a file can't be written, so no more results are needed
