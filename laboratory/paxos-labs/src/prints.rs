@@ -23,12 +23,20 @@ use crate::lock::lock;
 pub fn capture_print(text: fmt::Arguments<'_>) -> bool {
     if let Ok(remaining) = REMAINING_PRINTS.try_update(Relaxed, Relaxed, |count| count.checked_sub(1)) {
         let heading = mem::take(&mut *lock(&STEP_HEADING));
+        if !heading.is_empty() {
+            end_line();
+        }
+
         // stderr is unbuffered, so format the whole text first.
         let output = format!("{heading}{text}");
         eprint!("{output}");
+        if !output.is_empty() {
+            IS_LINE_OPEN.store(!output.ends_with('\n'), Relaxed);
+        }
 
         IS_SECTION_EMPTY.store(false, Relaxed);
         if remaining == 1 {
+            end_line();
             eprintln!("note: your code has printed {MAX_PRINTS} times, so the grader omits any further output");
         }
     }
@@ -101,6 +109,13 @@ pub(crate) fn on_step(describe: impl FnOnce() -> String) {
     }
 }
 
+/// Ends the line that a `print!` has left open, so that the grader's own text starts on a new one.
+fn end_line() {
+    if IS_LINE_OPEN.swap(false, Relaxed) {
+        eprintln!();
+    }
+}
+
 fn start_section() {
     if MODE.get().is_none() {
         return;
@@ -111,6 +126,7 @@ fn start_section() {
         eprint!("{SECTION_START}");
     }
     lock(&STEP_HEADING).clear();
+    IS_LINE_OPEN.store(false, Relaxed);
     REMAINING_PRINTS.store(MAX_PRINTS, Relaxed);
 }
 
@@ -128,6 +144,7 @@ static MODE: OnceLock<Mode> = OnceLock::new();
 static REMAINING_PRINTS: AtomicUsize = AtomicUsize::new(0);
 /// Whether a section is open and nothing has been printed in it.
 static IS_SECTION_EMPTY: AtomicBool = AtomicBool::new(false);
+static IS_LINE_OPEN: AtomicBool = AtomicBool::new(false);
 static IS_IN_CASE: AtomicBool = AtomicBool::new(false);
 /// The description of the test case that [`show_case`] is waiting for.
 static REPORTED_CASE: Mutex<Option<String>> = Mutex::new(None);

@@ -43,14 +43,27 @@ fn collapse_repetitions(output: &str) -> Vec<String> {
     let mut lines = Vec::new();
     for group in output.lines().collect::<Vec<_>>().chunk_by(PartialEq::eq) {
         if group.len() > MAX_REPETITIONS {
-            lines.extend([group[0].to_owned(), format!("… the same line {} more times …", group.len() - 1)]);
+            lines.extend([shorten_line(group[0]), format!("… the same line {} more times …", group.len() - 1)]);
         } else {
-            lines.extend(group.iter().map(|line| (*line).to_owned()));
+            lines.extend(group.iter().map(|line| shorten_line(line)));
         }
     }
     lines
 }
 
+/// Leaves out the middle of a very long line, such as one from a `print!` in an endless loop.
+fn shorten_line(line: &str) -> String {
+    if line.len() <= MAX_LINE_BYTES {
+        return line.to_owned();
+    }
+
+    let omitted =
+        line.floor_char_boundary(MAX_LINE_BYTES / 4)..line.ceil_char_boundary(line.len() - MAX_LINE_BYTES / 4);
+    let count = line[omitted.clone()].chars().count();
+    format!("{} … {count} characters omitted … {}", &line[..omitted.start], &line[omitted.end..])
+}
+
+const MAX_LINE_BYTES: usize = 2_000;
 const MAX_REPETITIONS: usize = 5;
 const FIRST_LINES: usize = 50;
 const LAST_LINES: usize = 100;
