@@ -1,7 +1,7 @@
 //! Grades an answer to one of labs 7 to 12, and writes the verdict that the student sees. It runs the lab's test cases,
 //! searches for a run in which the answer harms a client, and compares the mistake with the known bugs.
 
-use paxos_lab_log::{Node, Rules, WRONG, Wrong};
+use paxos_lab_log::{Node, Record, Rules, WRONG, Wrong};
 use paxos_sim::{Happening, Header, Packet, Script, SlotVoters, Watch as _, write_path};
 use paxos_trace::SpaceTime;
 
@@ -124,7 +124,8 @@ fn render_run(
         drawing.see(happening);
         label_prints(happening);
     };
-    let replayed = prints::show_run(|| script.replay(fresh_world(rules), &mut draw_and_label)).ok()?;
+    let world = fresh_world(rules);
+    let replayed = prints::show_run(|| script.replay(world, &mut draw_and_label)).ok()?;
     if let Some(invariant) = harm.invariant {
         drawing.violates(invariant.name());
     }
@@ -161,6 +162,13 @@ fn label_prints(happening: Happening<'_, Node>) {
         }
         Happening::Asked(node, request) => prints::on_step(|| format!("a client asked {node} to `{request}`")),
         Happening::Fired(node, timer) => prints::on_step(|| format!("{node}'s `{timer}` timer fired")),
+        Happening::Restarted(node, _) => prints::on_step(|| format!("{node} restarted")),
+        // The simulator replays each record as soon as it is written, and replaying a vote calls the student's rule.
+        Happening::Wrote(node, record @ Record::Accepted(..)) => {
+            prints::on_step(|| {
+                format!("the grader replayed `{record}` on a copy of {node} that it keeps for restarts")
+            });
+        }
         _ => {}
     }
 }
