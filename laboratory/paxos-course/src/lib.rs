@@ -268,8 +268,16 @@ fn report_verdict(folder: &LabFolder, lab: &Lab, answer: &[u8], verdict: Verdict
             let save_result = folder.record_failure(lab, answer);
             say(NOT_COMPILED_MESSAGE);
             say("note: the grader reads only this file and relies on the starter code's public names and types");
+            explain_glob_import(answer);
             save_result.map(|()| false)
         }
+    }
+}
+
+/// Explains why an answer that imports everything from `std` can't use the printing macros.
+fn explain_glob_import(answer: &[u8]) {
+    if String::from_utf8_lossy(answer).lines().any(|line| line.trim_start().starts_with("use std::*")) {
+        say("help: if a macro such as `println!` is ambiguous, remove `use std::*;`, because the grader has its own");
     }
 }
 
