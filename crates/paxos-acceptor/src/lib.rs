@@ -1,5 +1,36 @@
 //! The Paxos acceptor, which promises ballots and votes for values. Its promises and votes must survive a crash.
 //!
+//! # Example
+//!
+//! This crate is the only dependency you need. Enable the `serde` feature if your driver serialises messages and
+//! records, as `paxos-node` does.
+//!
+//! ```toml
+//! [dependencies]
+//! paxos-acceptor = { git = "URL", rev = "COMMIT" }
+//! ```
+//!
+//! ```
+//! use paxos_acceptor::{
+//!     messages::{Ballot, single::{Effects, Event, Message, Record}},
+//!     process::{NodeId, Process},
+//!     single::Acceptor,
+//! };
+//!
+//! let (proposer, mut out) = (NodeId(1), Effects::<char>::new());
+//! let ballot = Ballot { round: 1, node: proposer };
+//! let mut acceptor = Acceptor::new();
+//!
+//! acceptor.step(Event::Receive { from: proposer, message: Message::Prepare { ballot } }, &mut out);
+//! assert_eq!(out.records, [Record::Promised(ballot)]); // write this record and sync it ...
+//! assert_eq!(out.sends_after_sync[0].message, Message::Promise { ballot, accepted: None }); // ... then send this
+//!
+//! // After a restart, replay the records that were synced. The acceptor still has its promise.
+//! let mut again = Acceptor::<char>::new();
+//! out.records.drain(..).for_each(|record| again.replay(record));
+//! assert_eq!(again, acceptor);
+//! ```
+//!
 //! # Which type to use
 //!
 //! - [`single::Acceptor`] is for single-decree Paxos (Basic Paxos), which makes one decision.
@@ -108,37 +139,6 @@
 //! acceptor's promise is the number `maxBal`, which a vote (`Phase2b`) sets too. If an acceptor that has voted in
 //! ballot 2 could still vote in ballot 1, two values could be chosen. `paxos-mutants` contains this bug along with a
 //! counterexample.
-//!
-//! # Example
-//!
-//! This crate is the only dependency you need. Enable the `serde` feature if your driver serialises messages and
-//! records, as `paxos-node` does.
-//!
-//! ```toml
-//! [dependencies]
-//! paxos-acceptor = { git = "URL", rev = "COMMIT" }
-//! ```
-//!
-//! ```
-//! use paxos_acceptor::{
-//!     messages::{Ballot, single::{Effects, Event, Message, Record}},
-//!     process::{NodeId, Process},
-//!     single::Acceptor,
-//! };
-//!
-//! let (proposer, mut out) = (NodeId(1), Effects::<char>::new());
-//! let ballot = Ballot { round: 1, node: proposer };
-//! let mut acceptor = Acceptor::new();
-//!
-//! acceptor.step(Event::Receive { from: proposer, message: Message::Prepare { ballot } }, &mut out);
-//! assert_eq!(out.records, [Record::Promised(ballot)]); // write this record and sync it ...
-//! assert_eq!(out.sends_after_sync[0].message, Message::Promise { ballot, accepted: None }); // ... then send this
-//!
-//! // After a restart, replay the records that were synced. The acceptor still has its promise.
-//! let mut again = Acceptor::<char>::new();
-//! out.records.drain(..).for_each(|record| again.replay(record));
-//! assert_eq!(again, acceptor);
-//! ```
 //!
 //! # What it does not do
 //!

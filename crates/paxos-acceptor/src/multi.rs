@@ -35,7 +35,7 @@ pub use self::pages::PAGE;
 /// - [`new`](Self::new) creates the acceptor.
 /// - [`forget_below`](Self::forget_below) discards the votes in slots whose values the learners have stored.
 ///
-/// `examples/multi_from_roles.rs` shows a complete node.
+/// `examples/multi_from_roles.rs` combines the three roles, but doesn't store or replay their records.
 ///
 /// # Other methods
 ///

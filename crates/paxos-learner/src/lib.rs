@@ -1,5 +1,38 @@
 //! The Paxos learner, which counts votes to find out which values are chosen.
 //!
+//! # Example
+//!
+//! This crate is the only dependency you need. Enable the `serde` feature if your driver serialises messages and
+//! records, as `paxos-node` does.
+//!
+//! ```toml
+//! [dependencies]
+//! paxos-learner = { git = "URL", rev = "COMMIT" }
+//! ```
+//!
+//! ```
+//! use paxos_learner::{
+//!     messages::{Ballot, single::{Effects, Event, Message, Output}},
+//!     process::{NodeId, NodeSet, Process},
+//!     quorums::Quorums,
+//!     single::Learner,
+//! };
+//!
+//! let quorums = Quorums::majority(NodeSet::first(3))?;
+//! let (mut learner, mut out) = (Learner::new(NodeId(1), quorums), Effects::new());
+//! let accepted = Message::Accepted { ballot: Ballot { round: 1, node: NodeId(1) }, value: "blue" };
+//!
+//! for acceptor in [2, 2, 2] {
+//!     learner.step(Event::Receive { from: NodeId(acceptor), message: accepted.clone() }, &mut out);
+//! }
+//! assert_eq!(learner.learned(), None, "three messages of one acceptor are one vote");
+//!
+//! learner.step(Event::Receive { from: NodeId(3), message: accepted }, &mut out);
+//! assert_eq!(out.outputs, [Output::Learned("blue")]);
+//! assert_eq!(out.sends[0].message, Message::Learn { value: "blue" }); // sent to the other learners
+//! # Ok::<(), paxos_learner::quorums::QuorumError>(())
+//! ```
+//!
 //! # Which type to use
 //!
 //! - [`single::Learner`] is for single-decree Paxos (Basic Paxos), which makes one decision.
@@ -97,7 +130,7 @@
 //! `Accept` or `Heartbeat`. This field, the leader's *mark*, confirms only proposals from the same ballot; any other
 //! values must be fetched. None of the roles sends `Heartbeat`, so **the leader's node must send it** at regular
 //! intervals, with `chosen` set to what its own learner returns from [`learned`](multi::Learner::learned).
-//! `examples/multi_from_roles.rs` shows a complete node.
+//! `examples/multi_from_roles.rs` combines the three roles, but doesn't store or replay their records.
 //!
 //! ```
 //! # use paxos_learner::{
@@ -164,39 +197,6 @@
 //!
 //! The learner counts *distinct acceptors for each vote*, so two messages from the same acceptor count once. Votes from
 //! different ballots are never added together, even if they are for the same value.
-//!
-//! # Example
-//!
-//! This crate is the only dependency you need. Enable the `serde` feature if your driver serialises messages and
-//! records, as `paxos-node` does.
-//!
-//! ```toml
-//! [dependencies]
-//! paxos-learner = { git = "URL", rev = "COMMIT" }
-//! ```
-//!
-//! ```
-//! use paxos_learner::{
-//!     messages::{Ballot, single::{Effects, Event, Message, Output}},
-//!     process::{NodeId, NodeSet, Process},
-//!     quorums::Quorums,
-//!     single::Learner,
-//! };
-//!
-//! let quorums = Quorums::majority(NodeSet::first(3))?;
-//! let (mut learner, mut out) = (Learner::new(NodeId(1), quorums), Effects::new());
-//! let accepted = Message::Accepted { ballot: Ballot { round: 1, node: NodeId(1) }, value: "blue" };
-//!
-//! for acceptor in [2, 2, 2] {
-//!     learner.step(Event::Receive { from: NodeId(acceptor), message: accepted.clone() }, &mut out);
-//! }
-//! assert_eq!(learner.learned(), None, "three messages of one acceptor are one vote");
-//!
-//! learner.step(Event::Receive { from: NodeId(3), message: accepted }, &mut out);
-//! assert_eq!(out.outputs, [Output::Learned("blue")]);
-//! assert_eq!(out.sends[0].message, Message::Learn { value: "blue" }); // sent to the other learners
-//! # Ok::<(), paxos_learner::quorums::QuorumError>(())
-//! ```
 //!
 //! # What it does not do
 //!

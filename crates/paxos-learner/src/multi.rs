@@ -52,8 +52,9 @@ use self::{
 /// - [`note_chosen_below`](Self::note_chosen_below) tells a new leader's learner which values it is missing.
 /// - [`tell`](Self::tell) redelivers the log to the application after a restart.
 ///
-/// `examples/multi_from_roles.rs` shows a complete node. If any proposers or learners run on nodes without an acceptor,
-/// also call [`with_peers`](Self::with_peers).
+/// `examples/multi_from_roles.rs` combines the three roles, but doesn't store or replay their records.
+///
+/// If any proposers or learners run on nodes without an acceptor, also call [`with_peers`](Self::with_peers).
 ///
 /// # Other methods
 ///

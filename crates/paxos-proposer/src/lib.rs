@@ -1,5 +1,42 @@
 //! The Paxos proposer, which collects promises from a quorum of acceptors and then proposes a value that is safe.
 //!
+//! # Example
+//!
+//! This crate is the only dependency you need. Enable the `serde` feature if your driver serialises messages and
+//! records, as `paxos-node` does.
+//!
+//! ```toml
+//! [dependencies]
+//! paxos-proposer = { git = "URL", rev = "COMMIT" }
+//! ```
+//!
+//! ```
+//! use paxos_proposer::{
+//!     messages::{Ballot, Vote, single::{Effects, Event, Message, Record, Request}},
+//!     process::{NodeId, NodeSet, Process},
+//!     quorums::Quorums,
+//!     single::Proposer,
+//! };
+//!
+//! let quorums = Quorums::majority(NodeSet::first(3))?;
+//! let (mut proposer, mut out) = (Proposer::new(NodeId(2), quorums), Effects::new());
+//!
+//! // A client wants "mine". The ballot is recorded before any other node receives it.
+//! proposer.step(Event::Request(Request::Propose("mine")), &mut out);
+//! let ballot = Ballot { round: 1, node: NodeId(2) };
+//! assert_eq!(out.records, [Record::Round(ballot)]);
+//! assert_eq!(out.sends_after_sync[0].message, Message::Prepare { ballot });
+//!
+//! // Two of three nodes promise. One of them has voted for "theirs", which may be chosen, so the proposer takes it.
+//! let earlier = Vote { ballot: Ballot { round: 1, node: NodeId(1) }, value: "theirs" };
+//! for (acceptor, accepted) in [(1, Some(earlier)), (3, None)] {
+//!     let message = Message::Promise { ballot, accepted };
+//!     proposer.step(Event::Receive { from: NodeId(acceptor), message }, &mut out);
+//! }
+//! assert_eq!(out.sends[0].message, Message::Accept { ballot, value: "theirs" });
+//! # Ok::<(), paxos_proposer::quorums::QuorumError>(())
+//! ```
+//!
 //! # Which type to use
 //!
 //! - [`single::Proposer`] is for single-decree Paxos (Basic Paxos), which makes one decision.
@@ -36,7 +73,7 @@
 //! Set the message's `chosen` field to `Learner::learned`, but first pass that slot to
 //! [`learned`](multi::Proposer::learned), which stops a leader that has been replaced. Don't use
 //! [`known_chosen`](multi::Proposer::known_chosen) for this field, because it doesn't advance while the proposer leads.
-//! `examples/multi_from_roles.rs` shows a complete node.
+//! `examples/multi_from_roles.rs` combines the three roles, but doesn't store or replay their records.
 //!
 //! # Long elections
 //!
@@ -146,43 +183,6 @@
 //! - It counts promises for an older ballot.
 //! - It counts messages instead of distinct acceptors.
 //! - It reuses a ballot after a restart.
-//!
-//! # Example
-//!
-//! This crate is the only dependency you need. Enable the `serde` feature if your driver serialises messages and
-//! records, as `paxos-node` does.
-//!
-//! ```toml
-//! [dependencies]
-//! paxos-proposer = { git = "URL", rev = "COMMIT" }
-//! ```
-//!
-//! ```
-//! use paxos_proposer::{
-//!     messages::{Ballot, Vote, single::{Effects, Event, Message, Record, Request}},
-//!     process::{NodeId, NodeSet, Process},
-//!     quorums::Quorums,
-//!     single::Proposer,
-//! };
-//!
-//! let quorums = Quorums::majority(NodeSet::first(3))?;
-//! let (mut proposer, mut out) = (Proposer::new(NodeId(2), quorums), Effects::new());
-//!
-//! // A client wants "mine". The ballot is recorded before any other node receives it.
-//! proposer.step(Event::Request(Request::Propose("mine")), &mut out);
-//! let ballot = Ballot { round: 1, node: NodeId(2) };
-//! assert_eq!(out.records, [Record::Round(ballot)]);
-//! assert_eq!(out.sends_after_sync[0].message, Message::Prepare { ballot });
-//!
-//! // Two of three nodes promise. One of them has voted for "theirs", which may be chosen, so the proposer takes it.
-//! let earlier = Vote { ballot: Ballot { round: 1, node: NodeId(1) }, value: "theirs" };
-//! for (acceptor, accepted) in [(1, Some(earlier)), (3, None)] {
-//!     let message = Message::Promise { ballot, accepted };
-//!     proposer.step(Event::Receive { from: NodeId(acceptor), message }, &mut out);
-//! }
-//! assert_eq!(out.sends[0].message, Message::Accept { ballot, value: "theirs" });
-//! # Ok::<(), paxos_proposer::quorums::QuorumError>(())
-//! ```
 //!
 //! # What it does not do
 //!

@@ -43,8 +43,9 @@ use self::{election::Election, lead::Lead, voters::Voters};
 /// - [`is_electing`](Self::is_electing) and [`ask_again`](Self::ask_again) allow a
 ///   [long election](crate#long-elections) to finish.
 ///
-/// `examples/multi_from_roles.rs` shows a complete node. If any learners run on nodes without an acceptor, also call
-/// [`with_learners`](Self::with_learners).
+/// `examples/multi_from_roles.rs` combines the three roles, but doesn't store or replay their records.
+///
+/// If any learners run on nodes without an acceptor, also call [`with_learners`](Self::with_learners).
 ///
 /// # Other methods
 ///
