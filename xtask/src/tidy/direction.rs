@@ -243,12 +243,15 @@ mod tests {
     /// No pure crate may depend on a driver, and no driver may depend on a protocol.
     #[test]
     fn the_table_is_an_hourglass() {
-        let protocols = "acceptor proposer learner basic fast multi raft cas instances protocols";
+        // Every other pure crate counts as a protocol, so a new one can't be forgotten here.
+        let shared = "process quorums messages leader members";
+        let is_protocol = |name| pure_crates().map(short_name).any(|pure| pure == name) && !contains_word(shared, name);
+
         for (layer, name, allowed_dependencies) in ALLOWED {
             let mut dependencies = allowed_dependencies.split_whitespace();
             match layer {
                 Pure => assert!(dependencies.all(|dependency| contains_word(ALL_PURE, dependency)), "{name}"),
-                Driver => assert!(!dependencies.any(|dependency| contains_word(protocols, dependency)), "{name}"),
+                Driver => assert!(!dependencies.any(is_protocol), "{name}"),
                 Both => {}
             }
             assert_eq!(*name == "paxos-protocols", *allowed_dependencies == ALL_PURE, "{name}");

@@ -179,7 +179,10 @@ async fn without_a_quorum_a_client_reports_the_correct_outcome() {
     let short_deadline = Config { deadline: Duration::from_millis(1_500), ..cluster.client_config() };
     let client_with_session = Client::new(short_deadline.clone());
     let client_without_session = Client::new(short_deadline);
-    while client_with_session.put(bytes("known"), bytes("")).await.is_err() {} // retry until it has opened a session
+    let deadline = Deadline::after(WAIT_LIMIT);
+    while client_with_session.put(bytes("known"), bytes("")).await.is_err() {
+        deadline.check("the client opens a session");
+    }
 
     let leader = wait_for_leader(&client).await;
     let followers: Vec<NodeId> = [1, 2, 3].map(NodeId).into_iter().filter(|node| *node != leader).collect();
