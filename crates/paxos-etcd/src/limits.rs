@@ -63,11 +63,11 @@ pub(crate) fn http2_builder() -> h2::server::Builder {
 pub(crate) fn raise_connection_limit() -> usize {
     #[cfg(unix)]
     {
-        use nix::sys::resource::{Resource::RLIMIT_NOFILE, getrlimit, setrlimit};
+        use nix::sys::resource::{Resource::RLIMIT_NOFILE, getrlimit, rlim_t, setrlimit};
         const RESERVED_FILES: usize = 192;
 
         if let Ok((soft_limit, hard_limit)) = getrlimit(RLIMIT_NOFILE) {
-            let raised_limit = hard_limit.min(2 * MAX_CONNECTIONS as u64).max(soft_limit);
+            let raised_limit = hard_limit.min(2 * MAX_CONNECTIONS as rlim_t).max(soft_limit);
             let max_files =
                 setrlimit(RLIMIT_NOFILE, raised_limit, hard_limit).map_or(soft_limit, |()| raised_limit) as usize;
 

@@ -61,14 +61,14 @@ impl Termination {
         use std::os::unix::process::ExitStatusExt as _;
 
         use nix::sys::{
-            resource::{Resource, getrlimit},
+            resource::{Resource, getrlimit, rlim_t},
             signal::Signal::{self, SIGABRT, SIGBUS, SIGILL, SIGSEGV, SIGTRAP, SIGXCPU},
         };
 
         let Some(status) = status else { return Self::TimedOut };
         let is_limit_below = |resource, needed| getrlimit(resource).is_ok_and(|(_, hard_limit)| hard_limit < needed);
-        let has_lower_limits = is_limit_below(Resource::RLIMIT_AS, MAX_MEMORY_BYTES)
-            || is_limit_below(Resource::RLIMIT_CPU, MAX_CPU_TIME.as_secs());
+        let has_lower_limits = is_limit_below(Resource::RLIMIT_AS, MAX_MEMORY_BYTES as rlim_t)
+            || is_limit_below(Resource::RLIMIT_CPU, MAX_CPU_TIME.as_secs() as rlim_t);
 
         match status.signal().map(Signal::try_from) {
             None => Self::Exited,

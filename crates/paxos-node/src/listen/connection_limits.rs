@@ -22,8 +22,8 @@ impl ConnectionLimits {
         let Self { handshakes, operators, clients } = Self::MAX;
         let target_limit =
             if keeps_file_limit { 0 } else { reserved_files(peer_count) + handshakes + operators + clients };
-        match raise_file_limit(target_limit as u64) {
-            Some(limit) => Self::for_file_limit(usize::try_from(limit).unwrap_or(usize::MAX), peer_count),
+        match raise_file_limit(target_limit) {
+            Some(limit) => Self::for_file_limit(limit, peer_count),
             None => Self::MAX,
         }
     }
@@ -49,19 +49,17 @@ const fn reserved_files(peer_count: usize) -> usize {
 /// Tries to raise the open-file limit to `target_limit`, but never lowers it. Returns the resulting limit, or `None` if
 /// the system doesn't report one.
 #[cfg(unix)]
-fn raise_file_limit(target_limit: u64) -> Option<u64> {
-    use nix::sys::resource::{Resource::RLIMIT_NOFILE, getrlimit, setrlimit};
+fn raise_file_limit(target_limit: usize) -> Option<usize> {
+    use nix::sys::resource::{Resource::RLIMIT_NOFILE, getrlimit, rlim_t, setrlimit};
     let (soft, hard) = getrlimit(RLIMIT_NOFILE).ok()?;
-    let raised_limit = target_limit.min(hard);
-    if soft < raised_limit && setrlimit(RLIMIT_NOFILE, raised_limit, hard).is_ok() {
-        Some(raised_limit)
-    } else {
-        Some(soft)
-    }
+    let raised_limit = hard.min(target_limit as rlim_t);
+    let is_raised = soft < raised_limit && setrlimit(RLIMIT_NOFILE, raised_limit, hard).is_ok();
+    let limit = if is_raised { raised_limit } else { soft };
+    Some(usize::try_from(limit).unwrap_or(usize::MAX))
 }
 
 #[cfg(not(unix))]
-const fn raise_file_limit(_target_limit: u64) -> Option<u64> {
+const fn raise_file_limit(_target_limit: usize) -> Option<usize> {
     None
 }
 
