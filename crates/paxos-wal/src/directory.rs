@@ -91,7 +91,12 @@ impl Directory {
             result = fs::rename(&self.new_log_path, &self.log_path);
         }
 
-        result.and_then(|()| sync_directory(&self.path)).map_err(|error| io_error("replace", &self.log_path, error))
+        if let Err(error) = result {
+            let help = "help: close any program that has this file open, such as a virus scanner or a backup tool, \
+                        check that the directory is writable, and start again";
+            return Err(io_error("replace", &self.log_path, io::Error::new(error.kind(), format!("{error}\n{help}"))));
+        }
+        sync_directory(&self.path).map_err(|error| io_error("replace", &self.log_path, error))
     }
 
     /// Writes a marker to the lock file to show that the directory contains a log. If the log is lost later, the marker

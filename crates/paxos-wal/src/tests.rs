@@ -136,6 +136,17 @@ fn the_old_log_is_closed_only_if_it_blocks_the_rename() {
 }
 
 #[test]
+fn a_rename_that_stays_blocked_says_what_to_do() {
+    let dir = tempfile::tempdir().unwrap();
+    let directory = Directory::lock(dir.path()).unwrap();
+    fs::create_dir(&directory.log_path).unwrap();
+    fs::write(&directory.new_log_path, "new").unwrap();
+
+    let error = directory.put_new_log_in_place(&mut Some(())).unwrap_err().to_string();
+    assert!(error.starts_with("cannot replace") && error.contains("\nhelp: close any program"), "{error}");
+}
+
+#[test]
 #[cfg(target_os = "linux")]
 fn ancestors_are_synced_only_up_to_the_mount_point() {
     let ancestors = crate::directory::ancestors_on_same_file_system("/proc/self/fd".as_ref()).unwrap();
