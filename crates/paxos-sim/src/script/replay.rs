@@ -125,33 +125,32 @@ impl Script {
         invariants: &[Invariant],
         watch: &mut dyn Watch<P>,
     ) -> Result<(Replayed<P>, Option<ScriptError>), ScriptError> {
-        let Transcript { text, violated, panic } =
-            self.run_instructions(invariants, &mut |instruction, invariants| {
-                // Other commands name the message that arrives, so a line for its arrival would be redundant.
-                let show_arrivals =
-                    matches!(instruction, Instruction::Command(Command::Deliver(Which::All) | Command::Stabilize));
-                let mut result_lines = ResultLines::<P>::new(show_arrivals);
-                let mut combined_watch = |happening: Happening<'_, P>| {
-                    result_lines.add_event(&happening);
-                    watch.see(happening);
-                };
+        let transcript = self.run_instructions(invariants, &mut |instruction, invariants| {
+            // Other commands name the message that arrives, so a line for its arrival would be redundant.
+            let show_arrivals =
+                matches!(instruction, Instruction::Command(Command::Deliver(Which::All) | Command::Stabilize));
+            let mut result_lines = ResultLines::<P>::new(show_arrivals);
+            let mut combined_watch = |happening: Happening<'_, P>| {
+                result_lines.add_event(&happening);
+                watch.see(happening);
+            };
 
-                // A command such as `stabilize` makes many choices, and a violation among them may no longer be visible at
-                // the end. For example, a value that was learned too early can still be chosen later. Check after every
-                // choice instead.
-                let mut violations = Vec::new();
-                let mut check_invariants =
-                    |world: &mut World<P>| violations.extend(world.all_newly_violated(invariants));
+            // A command such as `stabilize` makes many choices, and a violation among them may no longer be visible at
+            // the end. For example, a value that was learned too early can still be chosen later. Check after every
+            // choice instead.
+            let mut violations = Vec::new();
+            let mut check_invariants = |world: &mut World<P>| violations.extend(world.all_newly_violated(invariants));
 
-                let result =
-                    panics::catch(|| execute(instruction, &mut world, &mut combined_watch, &mut check_invariants));
-                let panic_message = match result {
-                    Ok(Ok(())) => None,
-                    Ok(Err(obstacle)) => return Err(obstacle),
-                    Err(message) => Some(message),
-                };
-                Ok(Executed { result_lines: result_lines.finish(), violations, panic_message })
-            })?;
+            let result = panics::catch(|| execute(instruction, &mut world, &mut combined_watch, &mut check_invariants));
+            let panic_message = match result {
+                Ok(Ok(())) => None,
+                Ok(Err(obstacle)) => return Err(obstacle),
+                Err(message) => Some(message),
+            };
+            Ok(Executed { result_lines: result_lines.finish(), violations, panic_message })
+        })?;
+
+        let Transcript { text, violated, panic } = transcript;
         Ok((Replayed { world, text, violated }, panic))
     }
 
