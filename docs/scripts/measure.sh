@@ -121,26 +121,64 @@ measure-libraries() {
 
 measure-builds() {
     cargo fetch --quiet --locked
-    echo '| command | elapsed seconds | CPU seconds |'
-    first cargo paxos demo
-    first cargo test
-    first cargo run --example basic_from_roles
-    first cargo paxos mutants M2
-    first cargo check-roles basic
-    first cargo paxos check basic --proposers 1
-    first cargo bench
-    first cargo paxos bench run --quick --out "$work/report"
-    first cargo build --release -p paxos-cli
-    echo "The program has $(($(wc -c <"$work/target/release/paxos") / 1000000)) MB."
-    PAXOS=${PAXOS:-$work/target/release/paxos} # for the next sections
+    echo '| command | starting from | elapsed seconds | CPU seconds |'
+    first-commands
+    from-scratch cargo install --locked --path crates/paxos-cli --root "$work/installed"
+    echo "The program has $(($(wc -c <"$work/installed/bin/paxos") / 1000000)) MB."
+
+    # The next sections reuse this build.
+    PAXOS=${PAXOS:-$work/installed/bin/paxos}
+    export CARGO_TARGET_DIR=$work/target
 }
 
-# Times a command with an empty target directory.
-first() {
-    local TIMEFORMAT='%R %U %S'
+# Times the commands that a new user runs. It works in a clone of the last commit, because it edits the acceptor.
+first-commands() (
+    git clone --quiet . "$work/clone"
+    cd "$work/clone"
+
+    from-scratch cargo paxos demo
+    mv "$work/target" "$work/demo-target"
+    after-demo cargo paxos mutants M2
+    after-demo cargo paxos bench run --quick
+    after-demo cargo paxos check basic --proposers 1
+    after-edit cargo paxos check basic
+
+    from-scratch cargo check-roles basic
+    after-edit cargo check-roles basic
+    from-scratch cargo test
+    from-scratch cargo run --example basic_from_roles
+    from-scratch cargo bench
+)
+
+from-scratch() {
     rm -rf "$work/target"
-    { time CARGO_TARGET_DIR=$work/target "$@" >"$work/log" 2>&1; } 2>"$work/time" || { tail -n 30 "$work/log" >&2; exit 1; }
-    awk -v command="$*" '{ printf "| `%s` | %.0f | %.0f |\n", command, $1, $2 + $3 }' "$work/time"
+    timed nothing 0 "$@"
+}
+
+after-demo() {
+    rm -rf "$work/target"
+    cp -a "$work/demo-target" "$work/target"
+    timed 'the demo' 0 "$@"
+}
+
+# Makes the acceptor vote below its promise, and times a command that must find this bug.
+after-edit() {
+    local acceptor=crates/paxos-acceptor/src/single.rs
+    sed -i 's/filter(|promised| vote.ballot < \*promised)/filter(|_| false)/' $acceptor
+    timed 'an edit' 1 "$@"
+    git checkout --quiet $acceptor
+}
+
+# timed START EXIT_CODE COMMAND…: prints the command's row of the table, or fails if it has another exit code.
+timed() {
+    local TIMEFORMAT='%R %U %S' code=0
+    { time CARGO_TARGET_DIR=$work/target "${@:3}" >"$work/log" 2>&1; } 2>"$work/time" || code=$?
+    if [ $code != "$2" ]; then
+        tail -n 30 "$work/log" >&2
+        echo "error: \`${*:3}\` exited with $code instead of $2" >&2
+        exit 1
+    fi
+    awk -v command="${*:3}" -v start="$1" '{ printf "| `%s` | %s | %.0f | %.0f |\n", command, start, $1, $2 + $3 }' "$work/time"
 }
 
 # The milliseconds for a fixed piece of work. Other guests of a host slow it down, also when this machine is idle.
