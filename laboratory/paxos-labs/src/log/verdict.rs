@@ -157,6 +157,10 @@ fn render_run(
 /// Names the event that a node is about to handle, as a heading for whatever the student's rules then print.
 fn label_prints(happening: Happening<'_, Node>) {
     match happening {
+        // The simulator reports these when it queues them, so the last one reported may not be the next one handled.
+        Happening::Delivered(Packet { from, to, .. }) if from == to => {
+            prints::on_step(|| format!("{to} handled its messages to itself"));
+        }
         Happening::Delivered(Packet { from, to, message }) => {
             prints::on_step(|| format!("{to} received `{message}` from {from}"));
         }
