@@ -59,5 +59,5 @@ pub use judge::{Failed, Judge};
 pub use node::{Command, Data, Node, Out};
 pub use paxos_messages::{Ballot, Slot};
 pub use paxos_process::{Event, NodeId, NodeSet};
-pub use program::main;
+pub use program::{main, print_for_node};
 pub use stage::{Stage, bounds};

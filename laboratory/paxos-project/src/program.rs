@@ -1,6 +1,12 @@
 //! The grader's command-line program, which `paxos lab` compiles together with a student's node.
 
-use std::{env, fs, io::stdin, process::ExitCode, time::Duration};
+use std::{
+    env, fmt, fs,
+    io::stdin,
+    process::ExitCode,
+    sync::atomic::{AtomicBool, Ordering::Relaxed},
+    time::Duration,
+};
 
 use crate::{Design, Failed, Judge, Stage, watchdog::Watchdog};
 
@@ -43,13 +49,31 @@ fn replay(judge: &Judge, file: &str) -> Result<bool, String> {
         // `paxos lab check` shows stderr as the node's own output, and its verdict already describes any panic.
         Watchdog::install_panic_hook();
     }
-    let failure = judge.repeat(&saved, |line| println!("{line}"))?;
+    let failure = judge.repeat(&saved, print_line)?;
 
     match &failure {
-        Some(description) => println!("\nThe run fails: {description}."),
-        None => println!("\nThis run passes."),
+        Some(description) => print_line(&format!("\nThe run fails: {description}.")),
+        None => print_line("\nThis run passes."),
     }
     Ok(failure.is_none())
+}
+
+/// Handles one use of `print!` or `println!` in a student's answer.
+#[doc(hidden)]
+pub fn print_for_node(text: fmt::Arguments<'_>) {
+    let text = text.to_string();
+    print!("{text}");
+    if !text.is_empty() {
+        IS_LINE_OPEN.store(!text.ends_with('\n'), Relaxed);
+    }
+}
+
+/// Prints the grader's own text, after ending any line that the node's `print!` has left open.
+fn print_line(line: &str) {
+    if IS_LINE_OPEN.swap(false, Relaxed) {
+        println!();
+    }
+    println!("{line}");
 }
 
 /// Grades a stage, prints the verdict and returns whether the stage passed.
@@ -76,6 +100,8 @@ fn grade_and_report(judge: &Judge, stage: Stage, shrink: bool) -> bool {
     print!("{}", fields.map(|field| format!("{field}\u{1e}")).concat());
     headline.is_empty()
 }
+
+static IS_LINE_OPEN: AtomicBool = AtomicBool::new(false);
 
 /// How long a step may run before it is considered hung. A normal step takes microseconds, even on a slow machine.
 const STEP_TIMEOUT: Duration = Duration::from_secs(3);
