@@ -277,7 +277,7 @@ fn report_verdict(folder: &LabFolder, lab: &Lab, answer: &[u8], verdict: Verdict
 /// Explains why an answer that imports everything from `std` can't use the printing macros.
 fn explain_glob_import(answer: &[u8]) {
     if String::from_utf8_lossy(answer).lines().any(|line| line.trim_start().starts_with("use std::*")) {
-        say("help: if a macro such as `println!` is ambiguous, remove `use std::*;`, because the grader has its own");
+        say("help: if `println!` is ambiguous, remove `use std::*;`, because the grader replaces the printing macros");
     }
 }
 

@@ -22,6 +22,7 @@ pub(super) use self::suspicious::suspicious_words;
 use super::{
     NOT_COMPILED_MESSAGE, capitalise,
     course::{self, Lab},
+    explain_glob_import,
     files::{to_toml_string, write_file, write_if_changed},
     folder::LabFolder,
     lab_command, select_started_lab,
@@ -103,9 +104,11 @@ pub(super) fn replay(flags: &Replay, folder: &LabFolder) -> anyhow::Result<ExitC
 
     let lock = folder.lock()?;
     folder.update_generated_files()?;
-    let grader = folder.write_program(lab, &folder.read_answer(lab)?, &Arc::default())?;
+    let answer = folder.read_answer(lab)?;
+    let grader = folder.write_program(lab, &answer, &Arc::default())?;
     let program = Program { kind: ProgramKind::Replay, ..grader };
     let Some(executable) = build_and_copy(&program, &folder.path.join("target/replay"))? else {
+        explain_glob_import(&answer);
         return Ok(ExitCode::FAILURE);
     };
     drop(lock);
