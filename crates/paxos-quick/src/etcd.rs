@@ -38,7 +38,7 @@ pub(crate) struct Etcd {
     /// 22379, 32379, …]
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..=65_000))]
     port: Option<u16>,
-    /// Build the nodes with optimisations. They run many times faster, but the first build takes a few minutes. An
+    /// Build the nodes with optimisations. They run many times faster, but the first build takes several minutes. An
     /// installed `paxos` already contains optimised nodes and ignores this option
     #[arg(long)]
     release: bool,

@@ -209,5 +209,5 @@ pub(crate) const OPTIMISED_ETCD: Program = Program {
 
 const LABORATORY_BUILD_NOTICE: &str = "\
 This command belongs to the laboratory, which contains the simulations and fault tests.
-Building the laboratory with optimisation. The first build takes several minutes.
+Building the laboratory with optimisation. The first build takes about 15 minutes on two slow cores.
 If you stop it with Ctrl-C, the next laboratory command will resume it.";

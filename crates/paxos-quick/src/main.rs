@@ -7,7 +7,7 @@ use paxos_quick::{Laboratory, LaboratoryCommand, launcher};
 
 fn main() -> ExitCode {
     let laboratory = Laboratory {
-        title: "The laboratory (built when you first use it, which takes several minutes)",
+        title: "The laboratory (built when you first use it, which can take 15 minutes)",
         // Each command goes to a small program that contains it, if there is one, and otherwise to the full binary.
         run_command: |command| match command {
             // Testing a single mutant (a protocol with one deliberate bug) doesn't need an optimised build.
