@@ -164,13 +164,15 @@ fn label_prints(happening: Happening<'_, Node>) {
         Happening::Delivered(Packet { from, to, message }) => {
             prints::on_step(|| format!("{to} received `{message}` from {from}"));
         }
-        Happening::Asked(node, request) => prints::on_step(|| format!("a client asked {node} to `{request}`")),
+        Happening::Asked(node, request) => {
+            prints::on_step(|| format!("a client asked {node} to `{}`", request.to_string().trim_end()));
+        }
         Happening::Fired(node, timer) => prints::on_step(|| format!("{node}'s `{timer}` timer fired")),
         Happening::Restarted(node, _) => prints::on_step(|| format!("{node} restarted")),
         // The simulator replays each record as soon as it is written, and replaying a vote calls the student's rule.
         Happening::Wrote(node, record @ Record::Accepted(..)) => {
             prints::on_step(|| {
-                format!("the grader replayed `{record}` on a copy of {node} that it keeps for restarts")
+                format!("the grader replayed `{record}` on its copy of {node} for restarts, which has seen no Prepare")
             });
         }
         _ => {}
