@@ -4,7 +4,10 @@ use std::{
     env, fmt, fs,
     io::stdin,
     process::ExitCode,
-    sync::atomic::{AtomicBool, Ordering::Relaxed},
+    sync::{
+        LazyLock, Mutex, PoisonError,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
     time::Duration,
 };
 
@@ -45,7 +48,7 @@ pub fn main(design: Design) -> ExitCode {
 /// Replays the run saved in `file` and returns whether it passes.
 fn replay(judge: &Judge, file: &str) -> Result<bool, String> {
     let saved = fs::read_to_string(file).map_err(|error| error.to_string())?;
-    if env::var_os("PAXOS_LAB_PRINT_TO_STDERR").is_some() {
+    if *IS_COLLECTED {
         // `paxos lab check` shows stderr as the node's own output, and its verdict already describes any panic.
         Watchdog::install_panic_hook();
     }
@@ -58,18 +61,40 @@ fn replay(judge: &Judge, file: &str) -> Result<bool, String> {
     Ok(failure.is_none())
 }
 
-/// Handles one use of `print!` or `println!` in a student's answer.
+/// Handles one use of a printing macro in a student's answer.
 #[doc(hidden)]
 pub fn print_for_node(text: fmt::Arguments<'_>) {
     let text = text.to_string();
-    print!("{text}");
+    if *IS_COLLECTED {
+        print_heading();
+        eprint!("{text}");
+    } else {
+        print!("{text}");
+    }
+
     if !text.is_empty() {
         IS_LINE_OPEN.store(!text.ends_with('\n'), Relaxed);
     }
 }
 
-/// Prints the grader's own text, after ending any line that the node's `print!` has left open.
+/// Names the latest event in the collected output, unless it has already been named.
+fn print_heading() {
+    let Some(event) = LATEST_EVENT.lock().unwrap_or_else(PoisonError::into_inner).take() else { return };
+
+    if IS_LINE_OPEN.swap(false, Relaxed) {
+        eprintln!();
+    }
+    eprintln!("[{event}]");
+}
+
+/// Prints the grader's own text, after ending any line that the node's `print!` has left open. If the output is being
+/// collected, the text only serves as a heading for what the node prints next.
 fn print_line(line: &str) {
+    if *IS_COLLECTED {
+        *LATEST_EVENT.lock().unwrap_or_else(PoisonError::into_inner) = Some(line.trim().to_owned());
+        return;
+    }
+
     if IS_LINE_OPEN.swap(false, Relaxed) {
         println!();
     }
@@ -101,6 +126,9 @@ fn grade_and_report(judge: &Judge, stage: Stage, shrink: bool) -> bool {
     headline.is_empty()
 }
 
+/// Whether `paxos lab check` is collecting the node's output from stderr, to add it to a verdict.
+static IS_COLLECTED: LazyLock<bool> = LazyLock::new(|| env::var_os("PAXOS_LAB_PRINT_TO_STDERR").is_some());
+static LATEST_EVENT: Mutex<Option<String>> = Mutex::new(None);
 static IS_LINE_OPEN: AtomicBool = AtomicBool::new(false);
 
 /// How long a step may run before it is considered hung. A normal step takes microseconds, even on a slow machine.
