@@ -7,7 +7,6 @@ use std::{
     any::Any,
     cell::Cell,
     panic::{self, AssertUnwindSafe},
-    sync::atomic::{AtomicBool, Ordering},
 };
 
 /// Calls `action` and catches any panic. A [`World`](crate::World) in which a process has panicked is left in the
@@ -17,7 +16,8 @@ use std::{
 ///
 /// Returns the panic's message. After [`hide_caught`], the message ends with the panic's location.
 pub fn catch<T>(action: impl FnOnce() -> T) -> Result<T, String> {
-    let was_catching = IS_CATCHING.replace(true);
+    // A build with `panic = "abort"` can't catch anything, so the hook must print the message there.
+    let was_catching = IS_CATCHING.replace(cfg!(panic = "unwind"));
     let result = panic::catch_unwind(AssertUnwindSafe(action));
     IS_CATCHING.set(was_catching);
 
@@ -35,8 +35,6 @@ pub fn catch<T>(action: impl FnOnce() -> T) -> Result<T, String> {
 ///
 /// The hook applies to the whole program, so libraries shouldn't call this function.
 pub fn hide_caught() {
-    ARE_HIDDEN.store(true, Ordering::Relaxed);
-
     let previous_hook = panic::take_hook();
     panic::set_hook(Box::new(move |info| {
         if IS_CATCHING.get() {
@@ -47,12 +45,23 @@ pub fn hide_caught() {
     }));
 }
 
-/// Continues a panic that [`catch`] has stopped, without printing its message a second time.
-pub(crate) fn resume(message: String) -> ! {
-    if ARE_HIDDEN.load(Ordering::Relaxed) {
-        panic!("{message}");
+/// Shortens the description of a run that ended in a panic, if it has so many lines that the nodes were probably in a
+/// loop. A comment replaces the middle, so a script stays a script.
+#[doc(hidden)]
+#[must_use]
+pub fn abridge(text: &str) -> String {
+    const MAX_LINES: usize = 2_000;
+    const FIRST_LINES: usize = 60;
+    const LAST_LINES: usize = 10;
+
+    let lines: Vec<&str> = text.split_inclusive('\n').collect();
+    if lines.len() <= MAX_LINES {
+        return text.to_owned();
     }
-    panic::resume_unwind(Box::new(message))
+
+    let start = lines[..FIRST_LINES].concat();
+    let end = lines[lines.len() - LAST_LINES..].concat();
+    format!("{start}# {} lines are omitted here.\n{end}", lines.len() - FIRST_LINES - LAST_LINES)
 }
 
 /// Returns the text in a panic's payload, or a placeholder if the payload isn't a string.
@@ -60,9 +69,6 @@ pub(crate) fn message(payload: &(dyn Any + Send)) -> &str {
     let text = payload.downcast_ref::<String>().map(String::as_str).or_else(|| payload.downcast_ref::<&str>().copied());
     text.unwrap_or("a panic without a message")
 }
-
-/// Whether [`hide_caught`] has been called.
-static ARE_HIDDEN: AtomicBool = AtomicBool::new(false);
 
 thread_local! {
     /// Whether this thread is inside [`catch`].

@@ -40,7 +40,9 @@ pub(crate) fn run(flags: &Fuzz) -> anyhow::Result<ExitCode> {
     };
 
     // Silence panics, because a failure is reported once at the end, together with its input.
-    panic::set_hook(Box::new(|_| {}));
+    if cfg!(panic = "unwind") {
+        panic::set_hook(Box::new(|_| {}));
+    }
     if let (Some(file), [target]) = (&flags.input, targets.as_slice()) {
         return replay_input(flags, target, file);
     }

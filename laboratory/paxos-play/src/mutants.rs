@@ -90,7 +90,9 @@ impl Row {
 /// Fails if the Ctrl-C handler can't be installed.
 pub fn run(flags: &Mutants) -> anyhow::Result<ExitCode> {
     // A mutant may fail one of a node's assertions. That is an expected outcome here, so silence the panic messages.
-    panic::set_hook(Box::new(|_| {}));
+    if cfg!(panic = "unwind") {
+        panic::set_hook(Box::new(|_| {}));
+    }
 
     let exit_code = match mutant_from_flag(flags.mutant) {
         Some(mutant) => Ok(single::run(flags, mutant)),

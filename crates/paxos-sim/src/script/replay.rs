@@ -106,10 +106,8 @@ impl Script {
         invariants: &[Invariant],
         watch: &mut dyn Watch<P>,
     ) -> Result<Replayed<P>, ScriptError> {
-        match self.replay_until_panic(world, invariants, watch)? {
-            (replayed, None) => Ok(replayed),
-            (_, Some(panic)) => panics::resume(panic.what),
-        }
+        let (replayed, _no_panic) = self.replay_with(world, invariants, watch, OnPanic::Propagate)?;
+        Ok(replayed)
     }
 
     /// Like [`replay_judged`](Self::replay_judged), but ends the run if a process panics, and then also returns the
@@ -118,12 +116,22 @@ impl Script {
     /// # Errors
     ///
     /// The same as for [`replay`](Self::replay).
-    #[inline(never)]
     pub fn replay_until_panic<P: Scriptable>(
+        &self,
+        world: World<P>,
+        invariants: &[Invariant],
+        watch: &mut dyn Watch<P>,
+    ) -> Result<(Replayed<P>, Option<ScriptError>), ScriptError> {
+        self.replay_with(world, invariants, watch, OnPanic::EndRun)
+    }
+
+    #[inline(never)]
+    fn replay_with<P: Scriptable>(
         &self,
         mut world: World<P>,
         invariants: &[Invariant],
         watch: &mut dyn Watch<P>,
+        on_panic: OnPanic,
     ) -> Result<(Replayed<P>, Option<ScriptError>), ScriptError> {
         let transcript = self.run_instructions(invariants, &mut |instruction, invariants| {
             // Other commands name the message that arrives, so a line for its arrival would be redundant.
@@ -141,7 +149,11 @@ impl Script {
             let mut violations = Vec::new();
             let mut check_invariants = |world: &mut World<P>| violations.extend(world.all_newly_violated(invariants));
 
-            let result = panics::catch(|| execute(instruction, &mut world, &mut combined_watch, &mut check_invariants));
+            let mut run = || execute(instruction, &mut world, &mut combined_watch, &mut check_invariants);
+            let result = match on_panic {
+                OnPanic::Propagate => Ok(run()),
+                OnPanic::EndRun => panics::catch(run),
+            };
             let panic_message = match result {
                 Ok(Ok(())) => None,
                 Ok(Err(obstacle)) => return Err(obstacle),
@@ -205,6 +217,15 @@ impl Script {
             move |invariant: &Invariant| has_fixed_quorums || *invariant != Invariant::OnlyChosenIsLearned;
         invariants.iter().copied().filter(is_checkable)
     }
+}
+
+/// What a replay does if a process or the observer panics.
+#[derive(Clone, Copy)]
+enum OnPanic {
+    /// Lets the panic reach the caller with its original payload.
+    Propagate,
+    /// Returns the run so far and the panic's message.
+    EndRun,
 }
 
 /// The results of a replay that don't depend on the protocol's types.

@@ -38,7 +38,9 @@ pub(super) fn shrink_and_save(
     // Some of the shrinking attempts can make a process panic. That is expected, so silence the panic messages. The
     // callbacks below show progress and return whether to continue.
     let original_hook = panic::take_hook();
-    panic::set_hook(Box::new(|_| {}));
+    if cfg!(panic = "unwind") {
+        panic::set_hook(Box::new(|_| {}));
+    }
 
     let shrunk_combination = original.shrunk(violation, &mut || {
         attempt_count += 1;
