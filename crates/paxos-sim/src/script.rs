@@ -51,7 +51,8 @@
 //! - `checkpoint n1`: n1 replaces its on-disk log with a checkpoint
 //! - `cut n1 n2` for the one-way link from n1 to n2, or `cut n1` for all of n1's links in both directions
 //! - `heal` with the same arguments as `cut`, or on its own for all links
-//! - `stabilize`: syncs disks and delivers messages until nothing more happens
+//! - `stabilize`: syncs disks and delivers messages until nothing more happens. If the nodes never stop sending
+//!   messages, the run ends in a panic
 //!
 //! In the messages of a replicated log, `chosen below s3` means that s0, s1 and s2 are chosen. The short spelling
 //! `chosen s3` selects the same message. Likewise, `has 0 bytes of the snapshot to s2` selects a `Fetch` that

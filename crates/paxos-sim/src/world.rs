@@ -4,6 +4,7 @@
 
 mod commuting;
 mod driver;
+mod endless;
 mod links;
 mod steps;
 
@@ -17,6 +18,7 @@ use paxos_messages::{Observed, Slot};
 use paxos_process::{Event, NodeId};
 
 pub use commuting::Commute;
+pub(crate) use endless::StepLimit;
 
 use crate::{
     Choice, ChoiceOf, Happening, History, Invariant, Packet, Setting, Spent, Watch,
@@ -202,7 +204,8 @@ impl<P: Observed + Clone + Hash> World<P> {
     ///
     /// # Panics
     ///
-    /// If there is an [obstacle](Self::obstacle).
+    /// If there is an [obstacle](Self::obstacle), or if a node with [`Loopback::AtOnce`](crate::Loopback::AtOnce) never
+    /// stops sending messages to itself.
     pub fn apply(&mut self, choice: &ChoiceOf<P>, watch: &mut (impl Watch<P> + ?Sized)) {
         self.apply_dyn(choice, &mut |happening: Happening<'_, P>| watch.see(happening));
     }
@@ -261,8 +264,15 @@ impl<P: Observed + Clone + Hash> World<P> {
 
     /// Syncs all disks and delivers all messages in order until nothing more happens. No messages are dropped and no
     /// timers fire. Messages to crashed nodes and messages on cut links stay in flight.
+    ///
+    /// # Panics
+    ///
+    /// If the nodes never stop sending messages. They get at least a million steps.
     pub fn stabilize(&mut self, watch: &mut (impl Watch<P> + ?Sized)) {
+        // A caller's process may generate its own workload, so allow far more steps than in a script.
+        let mut limit = StepLimit::of(self).times(100);
         while let Some(choice) = self.next_sync_or_delivery() {
+            limit.count_step();
             self.apply(&choice, watch);
         }
     }

@@ -14,7 +14,8 @@ pub(crate) fn install_panic_hook() {
     panic::set_hook(Box::new(|info| {
         let location = info.location().map_or_else(String::new, |location| {
             // Name the file only if it isn't the student's own.
-            let is_other_file = location.file().contains("laboratory") || location.file().starts_with("/rustc/");
+            let is_other_file = ["laboratory", "paxos-sim"].iter().any(|folder| location.file().contains(folder))
+                || location.file().starts_with("/rustc/");
             let file = if is_other_file { format!(" of {}", location.file()) } else { String::new() };
             format!(" at line {}{file}", location.line())
         });

@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 use paxos_process::{NodeId, NodeSet};
 
 use super::{Command, Header, Instruction, Line, Links, Script, ScriptError, Which, missing, select_message};
-use crate::{Choice, ChoiceOf, Happening, Invariant, Scriptable, Step, Watch, World, panics};
+use crate::{Choice, ChoiceOf, Happening, Invariant, Scriptable, Step, Watch, World, panics, world::StepLimit};
 
 /// The result of replaying a script.
 #[derive(Clone, Debug)]
@@ -182,7 +182,7 @@ impl Script {
 
             let Executed { result_lines, violations, panic_message } = run_instruction(instruction, &invariants)
                 .map_err(|message| ScriptError { line: *number, what: message })?;
-            text += &result_lines;
+            text += &if panic_message.is_some() { panics::abridge(&result_lines) } else { result_lines };
 
             // Report each invariant only at its first violation.
             for invariant in invariants.iter().filter(|invariant| violations.contains(invariant)) {
@@ -279,7 +279,9 @@ fn execute_command<P: Scriptable>(
 ) -> Result<(), String> {
     let choice = match command {
         Command::Stabilize => {
+            let mut limit = StepLimit::of(world);
             while let Some(choice) = world.next_sync_or_delivery() {
+                limit.count_step();
                 world.apply(&choice, watch);
                 after_choice(world);
             }

@@ -20,7 +20,7 @@ use super::{
     engine::Engine,
     machine::{CollectedEvents, InboxEvent, Machine, SimEvent, Work},
 };
-use crate::{Choice, Step};
+use crate::{Choice, Step, world::StepLimit};
 
 impl<S: System + ?Sized> Engine<'_, S> {
     /// Submits a request of size `bytes` to a node. If the node is down, the request is lost and this returns false.
@@ -226,6 +226,12 @@ impl<S: System + ?Sized> Engine<'_, S> {
     /// Handles one event of a batch. `has_more` says whether more events follow in the same batch.
     fn process_event(&mut self, position: usize, event: InboxEvent<S::Process>, has_more: bool) {
         let id = self.nodes[position].id;
+        if matches!(&event, InboxEvent::Deliver(packet, _) if packet.from == id) {
+            self.nodes[position].own_message_limit.count_own_message(id);
+        } else {
+            self.nodes[position].own_message_limit = StepLimit::of(&self.world);
+        }
+
         match event {
             InboxEvent::Deliver(packet, bytes) => {
                 let node = &mut self.nodes[position];

@@ -26,7 +26,7 @@ use super::{
     },
     storage::SimulatedLog,
 };
-use crate::{Choice, ChoiceOf, Disk, Happening, Invariant, Packet, Step, StepOf, Watch, World};
+use crate::{Choice, ChoiceOf, Disk, Happening, Invariant, Packet, Step, StepOf, Watch, World, world::StepLimit};
 
 /// A simulated cluster with a virtual clock.
 ///
@@ -118,6 +118,7 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
             incarnation: 0,
             inbox: VecDeque::new(),
             collected_events: None,
+            own_message_limit: StepLimit::IDLE,
             is_busy: false,
             has_paused_batch: false,
             writer: Writer::new(id, system.works_during_syncs()),

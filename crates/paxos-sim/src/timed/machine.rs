@@ -19,7 +19,7 @@ use super::{
     agenda::Time,
     storage::{SimulatedLog, encode_record},
 };
-use crate::{Happening, Packet};
+use crate::{Happening, Packet, world::StepLimit};
 
 /// A node's index in the engine's list of nodes.
 type Position = usize;
@@ -90,6 +90,9 @@ pub(super) struct Machine<P: Observed> {
     /// While messages and requests are waiting for overdue timers, the events that remain from the last time the node
     /// read its clock. See [`Overdue`](paxos_process::Overdue).
     pub(super) collected_events: Option<CollectedEvents>,
+    /// Counts the node's messages to itself since its last event of another kind. They take no simulated time, so a
+    /// loop of them would stop the clock.
+    pub(super) own_message_limit: StepLimit,
     /// Whether the node is working on a batch.
     pub(super) is_busy: bool,
     /// Whether the node's batch was completed during a pause that hasn't ended yet.

@@ -11,7 +11,7 @@ use paxos_members::Change;
 use paxos_messages::{Fact, Observed, Slot};
 use paxos_process::{Effects, EffectsOf, Event, EventOf, NodeId, Outgoing, TimerOp};
 
-use super::World;
+use super::{StepLimit, World};
 use crate::{
     Disk, Happening, History, Invariant, Loopback, Packet, Watch,
     fingerprint::fingerprint,
@@ -184,6 +184,7 @@ impl<'a, P: Observed + Clone + Hash> Driver<'a, P> {
     fn run(&mut self, event: Option<EventOf<P>>) {
         let mut out = Effects::new();
         let mut next_event = event.or_else(|| self.loopback_queue.pop_front());
+        let mut limit = None;
 
         while let Some(event) = next_event {
             let Node { process, held_requests, .. } = self.node_mut();
@@ -195,6 +196,12 @@ impl<'a, P: Observed + Clone + Hash> Driver<'a, P> {
 
             self.perform_effects(&mut out);
             next_event = self.loopback_queue.pop_front();
+            if next_event.is_some() {
+                // Most steps of a search send nothing to their own node, so compute the limit only when it is needed.
+                let queued_count = self.loopback_queue.len();
+                let limit = limit.get_or_insert_with(|| StepLimit::of(self.world).with_more_work(queued_count));
+                limit.count_own_message(self.id);
+            }
         }
     }
 

@@ -9,7 +9,7 @@ use paxos_process::{EffectsOf, Event, EventOf, NodeId, NodeSet, Process, Wait};
 use paxos_quorums::Quorums;
 use paxos_sim::{
     Disk, Happening, Setting, Watch, World,
-    timed::{Aim, Conditions, Kind, Limits, Load, Run, System, simulate_under},
+    timed::{Aim, Conditions, Kind, Limits, Load, Run, System, Violation, simulate_under},
 };
 
 const N1: NodeId = NodeId(1);
@@ -29,6 +29,14 @@ const ALWAYS: u32 = 1_000;
 #[test]
 fn a_cluster_that_never_decides_has_an_outage() {
     assert_reported_at(&Cluster::with_schedule([]).run(no_faults()), OUTAGE_LIMIT);
+}
+
+/// A node's messages to itself take no simulated time, so the run would never reach the limit for an outage.
+#[test]
+fn a_node_that_keeps_sending_itself_messages_ends_the_run() {
+    let run = Cluster::with_schedule([(MS, N2, Action::Echo)]).run(no_faults());
+    let Some(Violation::Panicked(message)) = run.violation else { panic!("{:?}", run.violation) };
+    assert!(message.starts_with("n2 never stops sending messages to itself"), "{message}");
 }
 
 #[test]
@@ -302,6 +310,8 @@ struct ScriptedProcess {
 enum Action {
     Send,
     SendAfterSync,
+    /// Sends a message that its receiver sends again.
+    Echo,
     /// Sends a `Prepare` for this round.
     Prepare(u64),
     SetTimer,
@@ -318,9 +328,9 @@ impl Process for ScriptedProcess {
     type Output = ();
 
     fn step(&mut self, event: EventOf<Self>, out: &mut EffectsOf<Self>) {
-        let Event::Request(action) = event else { return };
+        let (Event::Request(action) | Event::Receive { message: action @ Action::Echo, .. }) = event else { return };
         match action {
-            Action::Send | Action::Prepare(_) => out.send(NodeSet::only(N2), action),
+            Action::Send | Action::Echo | Action::Prepare(_) => out.send(NodeSet::only(N2), action),
             Action::SendAfterSync => {
                 out.persist(0);
                 out.send_after_sync(NodeSet::only(N2), action);
