@@ -70,11 +70,18 @@ impl StateFile {
 
         let is_from_another_build = read_description(path)
             .is_some_and(|saved| search_lines(&saved) == search_lines(&description) && !saved.ends_with(&build_line));
+        let own_path = path.with_added_extension(format!("{:08x}", crc32fast::hash(description.as_bytes())));
+
+        // The user may have deleted the other build's file, which shouldn't discard this build's progress.
+        if !path.exists() && own_path.exists() {
+            let note = format!("{} doesn't exist, so this build resumes from {}", path.display(), own_path.display());
+            _ = writeln!(io::stderr(), "note: {note}");
+            return Self::open_exactly(&own_path, &description);
+        }
         if !is_from_another_build {
             return Self::open_exactly(path, &description);
         }
 
-        let own_path = path.with_added_extension(format!("{:08x}", crc32fast::hash(description.as_bytes())));
         let action = if own_path.exists() { "resumes from" } else { "saves its progress to" };
         _ = writeln!(
             io::stderr(),
@@ -212,6 +219,7 @@ impl StateFile {
     pub(crate) fn code_changed_error(&self, state: usize) -> io::Error {
         let problem = format!(
             "was written by a different version of the code: state {state} now leads to different states\n\
+             note: if the code is the same, the process isn't deterministic\n\
              {RESTART_HELP}"
         );
         unusable_file_error(&self.path, &problem)

@@ -226,6 +226,9 @@ fn another_builds_progress_is_kept_but_not_trusted() {
 
         let agreement_only = Limits { invariants: vec![Invariant::Agreement], ..limits.clone() };
         assert_rejected(&file, &foreign_bytes, "a different search", || search_with_file(&file, &agreement_only));
+
+        fs::remove_file(&file).expect("the file");
+        assert!(trusts_saved_states(), "deleting the other build's file doesn't discard this build's progress");
     }
 }
 
