@@ -6,7 +6,7 @@ use std::{
     io,
 };
 
-use paxos_sim::{Choice, ChoiceOf, Packet, World};
+use paxos_sim::{Choice, ChoiceOf, Packet, World, panics};
 
 use crate::{Checkable, Progress};
 
@@ -46,16 +46,32 @@ impl<C> Display for SearchError<C> {
 
 impl<C: Debug> Error for SearchError<C> {}
 
-/// Returns the state file's error. If a process panicked instead, panics with its message and the steps of the run.
-#[inline(never)]
-pub(crate) fn file_error_or_panic<P: Checkable>(error: SearchError<ChoiceOf<P>>, initial: &World<P>) -> io::Error {
-    match error {
-        SearchError::File(error) => error,
-        SearchError::Panicked { message, path, .. } => {
-            panic!("{message}\nA process panicked in the last step of this run:{}", list_steps(initial, &path))
+impl<T, Q> SearchError<Choice<T, Q>> {
+    /// Returns the state file's error. If a process panicked instead, panics with its message and the steps of the run.
+    #[doc(hidden)]
+    #[inline(never)]
+    pub fn file_error_or_panic<P: Checkable<Timer = T, Request = Q>>(self, initial: &World<P>) -> io::Error {
+        match self {
+            Self::File(error) => error,
+            Self::Panicked { message, path, .. } => {
+                let steps = replaying(|| list_steps(initial, &path));
+                panic!("{message}\nA process panicked in the last step of this run:{steps}")
+            }
         }
     }
 }
+
+/// Calls `replay`, which repeats steps that the search has already taken without a panic. If it panics now, those steps
+/// had a different result the second time.
+pub(crate) fn replaying<T>(replay: impl FnOnce() -> T) -> T {
+    panics::catch(replay)
+        .unwrap_or_else(|message| panic!("{NOT_DETERMINISTIC}\nnote: the replay failed with: {message}"))
+}
+
+/// The panic message for a replay that doesn't reach the state that the search found.
+pub(crate) const NOT_DETERMINISTIC: &str = "\
+the same steps gave a different result when the search repeated them, so the process probably isn't deterministic
+help: look for iteration over a `HashMap` or `HashSet`, a clock, random numbers or state outside the process";
 
 /// Lists the choices in `path`, one per line. This isn't a script, because a [`Checkable`] process doesn't have to
 /// implement `Display`.

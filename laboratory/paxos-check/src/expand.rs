@@ -23,6 +23,7 @@ use paxos_sim::{Bounds, ChoiceOf, Invariant, World, panics};
 
 use crate::{
     Checkable, Limits,
+    error::NOT_DETERMINISTIC,
     fingerprint_set::FingerprintSet,
     sleep_sets::{PathEntry, SleepStatus},
     steps::Steps,
@@ -60,12 +61,22 @@ pub(crate) struct Expander<'a, P: Checkable> {
     walkers: Vec<Walker<'a, P>>,
     bounds: &'a Bounds<P::Request>,
     limits: &'a Limits,
+    /// Set once a state with a chosen value has been found. Later states needn't be examined for one.
+    has_decision: AtomicBool,
+    /// Whether any batch came from a file, whose states haven't been examined for a chosen value.
+    has_loaded_batch: bool,
 }
 
 impl<'a, P: Checkable> Expander<'a, P> {
     pub(crate) fn new(initial: &World<P>, bounds: &'a Bounds<P::Request>, limits: &'a Limits) -> Self {
         let walkers = (0..limits.threads.get()).map(|_| Walker::new(initial, bounds)).collect();
-        Self { walkers, bounds, limits }
+        Self { walkers, bounds, limits, has_decision: has_chosen_value(initial).into(), has_loaded_batch: false }
+    }
+
+    /// Whether a value is chosen in any state found so far, or `None` if that is unknown.
+    pub(crate) fn is_value_chosen(&self) -> Option<bool> {
+        let has_decision = self.has_decision.load(Ordering::Relaxed);
+        (has_decision || !self.has_loaded_batch).then_some(has_decision)
     }
 
     /// Expands the states in `batch`, which are all `depth` choices away from the initial state.
@@ -77,11 +88,12 @@ impl<'a, P: Checkable> Expander<'a, P> {
         steps: &Steps,
     ) -> Vec<Expansion> {
         let bounds = self.bounds;
+        let has_decision = &self.has_decision;
         let Limits { invariants, stop, .. } = self.limits;
         let workers = self.walkers.iter_mut().map(|walker| -> Worker<'_> {
             Box::new(move |state, expansion| {
-                let entry = walker.go_to(state, depth, steps).expect("the search has reached this state");
-                expansion.expand_state(state, entry, bounds, invariants, known_states);
+                let entry = walker.return_to(state, depth, steps);
+                expansion.expand_state(state, entry, bounds, invariants, known_states, has_decision);
             })
         });
 
@@ -98,9 +110,12 @@ impl<'a, P: Checkable> Expander<'a, P> {
         known_states: &FingerprintSet,
         steps: &Steps,
     ) -> bool {
+        self.has_loaded_batch = true;
+
         let Some(entry) = self.walkers[0].go_to(first_state, depth, steps) else { return false };
         let mut expansion = Expansion::default();
-        expansion.expand_state(first_state, entry, self.bounds, &self.limits.invariants, known_states);
+        let invariants = &self.limits.invariants;
+        expansion.expand_state(first_state, entry, self.bounds, invariants, known_states, &self.has_decision);
 
         // Several choices can lead to the same state, but the file lists only the first of them.
         let children = &expansion.new_states;
@@ -121,8 +136,9 @@ impl<'a, P: Checkable> Expander<'a, P> {
     /// Returns the `depth` choices that led to the state before `panic`, followed by the choice that caused it.
     pub(crate) fn path_to_panic(&mut self, panic: &PanickingChoice, depth: usize, steps: &Steps) -> Vec<ChoiceOf<P>> {
         let mut path = self.path_to(panic.parent, depth, steps);
-        let entry = self.walkers[0].go_to(panic.parent, depth, steps).expect("the search has reached this state");
-        path.push(entry.choices[panic.choice_index].clone());
+        let entry = self.walkers[0].return_to(panic.parent, depth, steps);
+        let Some(last_choice) = entry.choices.get(panic.choice_index) else { panic!("{NOT_DETERMINISTIC}") };
+        path.push(last_choice.clone());
         path
     }
 }
@@ -181,6 +197,7 @@ impl Expansion {
         bounds: &Bounds<P::Request>,
         invariants: &[Invariant],
         known_states: &FingerprintSet,
+        has_decision: &AtomicBool,
     ) {
         let mut world = entry.world.clone();
         for (choice_index, (choice, status)) in entry.choices.iter().zip(&entry.sleep_statuses).enumerate() {
@@ -203,9 +220,20 @@ impl Expansion {
                 let choice_index = u16::try_from(choice_index).expect("a world has fewer than 65,536 choices");
                 let violated = world.newly_violated(invariants);
                 self.new_states.push(NewState { fingerprint, parent, choice_index, violated });
+
+                if !has_decision.load(Ordering::Relaxed) && has_chosen_value(&world) {
+                    has_decision.store(true, Ordering::Relaxed);
+                }
             }
         }
     }
+}
+
+/// Whether a quorum has voted for the same value in any slot and ballot.
+fn has_chosen_value<P: Checkable>(world: &World<P>) -> bool {
+    let history = world.history();
+    let quorums = &world.setting().quorums;
+    history.votes().iter().any(|(slot, vote, voters)| history.is_quorum(*slot, vote.ballot, *voters, quorums))
 }
 
 /// The number of states that a thread takes at a time.

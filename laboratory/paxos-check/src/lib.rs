@@ -10,10 +10,21 @@
 //!   with the violation: once no more crashes are possible, a node with unsynced records must sync before the search
 //!   tries any other choice. The search therefore removes unnecessary choices before reporting the run.
 //! - **A process panics**, for example because one of its assertions fails. [`try_check`] returns the run that led
-//!   there, and [`check`] adds it to the panic's message.
+//!   there, and [`check`] adds it to the panic's message. The same happens if a node that receives its own messages
+//!   immediately never stops sending them.
 //! - **No new states remain, and no invariant was violated.** The invariants hold in every run within the bounds. This
 //!   is a proof, but only for these bounds and this code.
 //! - **A limit is reached.** No invariant has been violated so far, but a violation may exist in the unexplored states.
+//!
+//! The invariants are about safety, so they also hold for a protocol that never chooses a value.
+//!
+//! # The process must be deterministic
+//!
+//! The search reconstructs each state by replaying the steps that led to it, so the same events must always give the
+//! same state and the same effects. A process that iterates over a `HashMap` or `HashSet`, reads a clock or uses random
+//! numbers breaks this rule. The search panics with an explanation if a replay fails, but it doesn't notice every
+//! difference, and its verdict on such a process means nothing. Use `BTreeMap` and `BTreeSet`, and leave time and
+//! randomness to the timers.
 //!
 //! # Limiting time and memory
 //!
@@ -64,8 +75,8 @@ mod walk;
 
 pub use error::SearchError;
 pub use paxos_sim::Bounds;
-pub use report::{Limits, Progress, Report, Verdict};
-pub use search::{check, check_with_file, try_check};
+pub use report::{Exploration, Limits, Progress, Report, Verdict};
+pub use search::{check, check_with_file, explore, try_check};
 
 use std::hash::Hash;
 

@@ -105,6 +105,18 @@ pub struct Report<C> {
     pub progress: Progress,
 }
 
+/// A [`Report`], and whether its search reached a decision. Invariants hold trivially in runs that decide nothing.
+#[doc(hidden)]
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Exploration<C> {
+    /// The verdict and the statistics.
+    pub report: Report<C>,
+    /// Whether a value is chosen in any of the states that were found. `None` if the search can't tell, because it read
+    /// some states from a file.
+    pub is_value_chosen: Option<bool>,
+}
+
 /// Returns the resident memory of this process in bytes, or `None` if `/proc` doesn't provide it.
 pub(crate) fn resident_bytes() -> Option<usize> {
     let status = fs::read_to_string("/proc/self/status").ok()?;

@@ -12,8 +12,8 @@ use std::{
 use paxos_sim::{Bounds, ChoiceOf, World, minimise};
 
 use crate::{
-    Checkable, Limits, Progress, Report, SearchError, Verdict,
-    error::file_error_or_panic,
+    Checkable, Exploration, Limits, Progress, Report, SearchError, Verdict,
+    error::replaying,
     expand::{Expander, Expansion, NewState},
     fingerprint_set::FingerprintSet,
     report::resident_bytes,
@@ -29,6 +29,8 @@ use crate::{
 /// # Panics
 ///
 /// If a process panics. The message then also lists the steps that led there. [`try_check`] returns them instead.
+///
+/// Also panics if it notices that the process [isn't deterministic](crate#the-process-must-be-deterministic).
 pub fn check<P: Checkable>(
     initial: &World<P>,
     bounds: &Bounds<P::Request>,
@@ -36,7 +38,7 @@ pub fn check<P: Checkable>(
     on_progress: impl FnMut(&Progress),
 ) -> Report<ChoiceOf<P>> {
     let result = try_check(initial, bounds, limits, None, on_progress);
-    result.map_err(|error| file_error_or_panic(error, initial)).expect("only a search with a state file can fail")
+    result.map_err(|error| error.file_error_or_panic(initial)).expect("only a search with a state file can fail")
 }
 
 /// Like [`check`], but saves the search to the file at `path` as it runs. If the file already exists, the search
@@ -48,7 +50,11 @@ pub fn check<P: Checkable>(
 ///
 /// Only the executable that wrote a file resumes from it, because other code may have other bugs. Another build starts
 /// the search again and prints a note about this to stderr. It leaves the file unchanged, and saves and resumes its own
-/// progress in `PATH.HASH`.
+/// progress in `PATH.HASH`, even after `PATH` has been deleted.
+///
+/// A build is identified by the executable alone. If the process is in a shared library, or the program is started
+/// through the dynamic loader, a change to the code can go unnoticed and the search can miss a new bug. In those cases,
+/// delete the file after each change, or include a version in `model`.
 ///
 /// # Errors
 ///
@@ -66,7 +72,7 @@ pub fn check_with_file<P: Checkable>(
     on_progress: impl FnMut(&Progress),
 ) -> io::Result<Report<ChoiceOf<P>>> {
     let result = try_check(initial, bounds, limits, Some((path, model)), on_progress);
-    result.map_err(|error| file_error_or_panic(error, initial))
+    result.map_err(|error| error.file_error_or_panic(initial))
 }
 
 /// Like [`check`], but if a process panics, returns the run that led there. With a `state_file` and a model name, it
@@ -75,13 +81,33 @@ pub fn check_with_file<P: Checkable>(
 /// # Errors
 ///
 /// Fails if a process panics or the state file can't be used.
+///
+/// # Panics
+///
+/// If it notices that the process [isn't deterministic](crate#the-process-must-be-deterministic).
 pub fn try_check<P: Checkable>(
     initial: &World<P>,
     bounds: &Bounds<P::Request>,
     limits: &Limits,
     state_file: Option<(&Path, &str)>,
-    mut on_progress: impl FnMut(&Progress),
+    on_progress: impl FnMut(&Progress),
 ) -> Result<Report<ChoiceOf<P>>, SearchError<ChoiceOf<P>>> {
+    explore(initial, bounds, limits, state_file, on_progress).map(|exploration| exploration.report)
+}
+
+/// Like [`try_check`], but also reports whether the search reached a decision. This is for the workspace's own tools.
+///
+/// # Errors
+///
+/// The same as for [`try_check`].
+#[doc(hidden)]
+pub fn explore<P: Checkable>(
+    initial: &World<P>,
+    bounds: &Bounds<P::Request>,
+    limits: &Limits,
+    state_file: Option<(&Path, &str)>,
+    mut on_progress: impl FnMut(&Progress),
+) -> Result<Exploration<ChoiceOf<P>>, SearchError<ChoiceOf<P>>> {
     let mut file = None;
     if let Some((path, model)) = state_file {
         let description = state_file::describe_search(model, initial, bounds, &limits.invariants, STATES_PER_BATCH);
@@ -90,7 +116,7 @@ pub fn try_check<P: Checkable>(
     run_search(initial, bounds, limits, file, &mut on_progress)
 }
 
-/// The body of [`try_check`], which is compiled once per protocol rather than once per closure.
+/// The body of [`explore`], which is compiled once per protocol rather than once per closure.
 #[inline(never)]
 fn run_search<P: Checkable>(
     initial: &World<P>,
@@ -98,7 +124,7 @@ fn run_search<P: Checkable>(
     limits: &Limits,
     file: Option<StateFile>,
     on_progress: &mut dyn FnMut(&Progress),
-) -> Result<Report<ChoiceOf<P>>, SearchError<ChoiceOf<P>>> {
+) -> Result<Exploration<ChoiceOf<P>>, SearchError<ChoiceOf<P>>> {
     let mut search = Search::new(initial, file);
     let mut expander = Expander::new(initial, bounds, limits);
     let mut depth = 0;
@@ -106,7 +132,8 @@ fn run_search<P: Checkable>(
 
     if let Some(invariant) = initial.violated(&limits.invariants) {
         let verdict = Verdict::Violated { invariant, path: Vec::new() };
-        return Ok(Report { verdict, progress: search.progress(0, 0) });
+        let report = Report { verdict, progress: search.progress(0, 0) };
+        return Ok(Exploration { report, is_value_chosen: expander.is_value_chosen() });
     }
 
     let verdict = 'search: loop {
@@ -124,7 +151,7 @@ fn run_search<P: Checkable>(
                     if let Some(invariant) = violated {
                         depth += 1;
                         let path = expander.path_to(state, depth, &search.steps);
-                        let path = minimise(initial, invariant, &path);
+                        let path = replaying(|| minimise(initial, invariant, &path));
                         break 'search Verdict::Violated { invariant, path };
                     }
                     if state + 1 >= limits.states && !has_panic {
@@ -167,7 +194,8 @@ fn run_search<P: Checkable>(
     if let Some(file) = &search.file {
         file.sync()?;
     }
-    Ok(Report { verdict, progress: search.progress(depth, search.steps.len() - level.start) })
+    let report = Report { verdict, progress: search.progress(depth, search.steps.len() - level.start) };
+    Ok(Exploration { report, is_value_chosen: expander.is_value_chosen() })
 }
 
 /// The data that a search accumulates. It doesn't store the states themselves, only each state's fingerprint and the

@@ -20,6 +20,7 @@ use paxos_sim::{Bounds, ChoiceOf, World};
 
 use crate::{
     Checkable,
+    error::NOT_DETERMINISTIC,
     sleep_sets::{PathEntry, SleepStatus},
     steps::Steps,
 };
@@ -46,8 +47,8 @@ impl<'a, P: Checkable> Walker<'a, P> {
     }
 
     /// Moves to `state`, which is `depth` choices away from the initial state. Returns `None` if one of the steps isn't
-    /// an available choice, which happens only if the steps come from a file that a different version of the code
-    /// wrote.
+    /// an available choice, which happens only if the process isn't deterministic or the steps come from a file that a
+    /// different version of the code wrote.
     pub(crate) fn go_to(&mut self, state: usize, depth: usize, steps: &Steps) -> Option<&PathEntry<P>> {
         // Climb from the target to its nearest ancestor on the current path.
         let mut descent = Vec::new();
@@ -66,6 +67,12 @@ impl<'a, P: Checkable> Walker<'a, P> {
             self.descend(state, choice_index)?;
         }
         self.path.get(depth)
+    }
+
+    /// Like [`go_to`](Self::go_to), for a state that this code is known to have reached.
+    pub(crate) fn return_to(&mut self, state: usize, depth: usize, steps: &Steps) -> &PathEntry<P> {
+        let Some(entry) = self.go_to(state, depth, steps) else { panic!("{NOT_DETERMINISTIC}") };
+        entry
     }
 
     /// Extends the path to `state` by taking the choice at `choice_index` in the path's last state. Returns `None` if
@@ -100,7 +107,7 @@ impl<'a, P: Checkable> Walker<'a, P> {
 
     /// Returns the `depth` choices that first led to `state`.
     pub(crate) fn path_to(&mut self, state: usize, depth: usize, steps: &Steps) -> Vec<ChoiceOf<P>> {
-        self.go_to(state, depth, steps).expect("the search has reached this state");
+        self.return_to(state, depth, steps);
         let choice_indices = self.path[1..].iter().map(|entry| usize::from(steps.step_to(entry.state).1));
         self.path.iter().zip(choice_indices).map(|(entry, index)| entry.choices[index].clone()).collect()
     }

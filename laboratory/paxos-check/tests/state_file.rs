@@ -10,7 +10,7 @@ use std::{
 };
 
 use paxos_basic::Replica;
-use paxos_check::{Limits, Progress, Report, Verdict, check, check_with_file};
+use paxos_check::{Limits, Progress, Report, Verdict, check, check_with_file, explore};
 use paxos_messages::single::Request;
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
@@ -101,6 +101,25 @@ fn resuming_after_a_limit_gives_the_same_result() {
     assert_eq!(rerun.progress.file_bytes, Some(bytes.len() as u64));
     assert!((970_000..975_000).contains(&bytes.len()), "14 bytes a state, and a few for each batch: {}", bytes.len());
     assert!(fs::read(&file).expect("the file") == bytes, "a finished search writes nothing");
+}
+
+#[test]
+fn a_search_reports_a_missing_decision_only_if_it_has_seen_every_state() {
+    let (world, bounds) = world_and_bounds();
+    let is_value_chosen = |bounds: &Bounds<Request<char>>, file: &Path| {
+        let exploration = explore(&world, bounds, &Limits::default(), Some((file, "basic")), |_| {}).expect("a file");
+        assert_eq!(exploration.report.verdict, Verdict::Holds);
+        exploration.is_value_chosen
+    };
+
+    let (_directory, file) = temp_state_file();
+    assert_eq!(is_value_chosen(&bounds, &file), Some(true));
+    assert_ne!(is_value_chosen(&bounds, &file), Some(false), "the resumed search has skipped most states");
+
+    let (_directory, file) = temp_state_file();
+    let only_asks = Bounds::requests(vec![(NodeId(1), Request::Learn)]);
+    assert_eq!(is_value_chosen(&only_asks, &file), Some(false));
+    assert_eq!(is_value_chosen(&only_asks, &file), None);
 }
 
 #[test]

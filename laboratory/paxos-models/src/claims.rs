@@ -17,7 +17,7 @@ mod shipped;
 use std::{io, path::Path};
 
 use paxos::cas::Edit;
-use paxos_check::{Checkable, Limits, Progress, Report, Verdict, check, check_with_file};
+use paxos_check::{Checkable, Limits, Progress, Report, Verdict, explore};
 use paxos_messages::{Tunable, Tuning, multi, single::Request};
 use paxos_process::{NodeId, NodeSet, Process as _};
 use paxos_quorums::Quorums;
@@ -155,13 +155,32 @@ impl Claim {
     ///
     /// # Errors
     ///
-    /// Returns an error if the file can't be used for this search. See [`check_with_file`].
+    /// Returns an error if the file can't be used for this search. See [`paxos_check::check_with_file`].
     pub fn check(
         &self,
         file: Option<&Path>,
         limits: &Limits,
         on_progress: &mut dyn FnMut(&Progress),
     ) -> io::Result<Report<()>> {
+        self.explore(file, limits, on_progress).map(|(report, _is_value_chosen)| report)
+    }
+
+    /// Like [`check`](Self::check), but also returns whether a value is chosen in any state that the search found. That
+    /// is `None` if a resumed search can't tell.
+    ///
+    /// # Errors
+    ///
+    /// The same as for [`check`](Self::check).
+    ///
+    /// # Panics
+    ///
+    /// If a process panics.
+    pub fn explore(
+        &self,
+        file: Option<&Path>,
+        limits: &Limits,
+        on_progress: &mut dyn FnMut(&Progress),
+    ) -> io::Result<(Report<()>, Option<bool>)> {
         use paxos::{instances, multi, raft, small};
 
         let limits = Limits { depth: self.depth.unwrap_or(usize::MAX), ..limits.clone() };
@@ -279,7 +298,7 @@ impl Search<'_> {
         model: &str,
         bounds: &Bounds<P::Request>,
         make: impl Fn(NodeId, Quorums) -> P,
-    ) -> io::Result<Report<()>> {
+    ) -> io::Result<(Report<()>, Option<bool>)> {
         let world = World::new(self.setting, |id| make(id, self.setting.quorums));
         self.run_from(model, bounds, &world)
     }
@@ -290,19 +309,18 @@ impl Search<'_> {
         model: &str,
         bounds: &Bounds<P::Request>,
         world: &World<P>,
-    ) -> io::Result<Report<()>> {
+    ) -> io::Result<(Report<()>, Option<bool>)> {
         let Self { limits, file, on_progress, .. } = self;
-        let report = match file {
-            None => check(world, bounds, &limits, on_progress),
-            Some(file) => check_with_file(world, bounds, &limits, (file, model), on_progress)?,
-        };
+        let exploration = explore(world, bounds, &limits, file.map(|file| (file, model)), on_progress)
+            .map_err(|error| error.file_error_or_panic(world))?;
 
+        let report = exploration.report;
         let verdict = match report.verdict {
             Verdict::Holds => Verdict::Holds,
             Verdict::Violated { invariant, .. } => Verdict::Violated { invariant, path: Vec::new() },
             Verdict::NotExhaustive => Verdict::NotExhaustive,
         };
-        Ok(Report { verdict, progress: report.progress })
+        Ok((Report { verdict, progress: report.progress }, exploration.is_value_chosen))
     }
 }
 

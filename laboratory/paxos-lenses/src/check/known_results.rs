@@ -16,7 +16,7 @@ use paxos_models::{
 use paxos_mutants::{Mutant, shortest_run};
 use paxos_quick::{
     flags::check::{Claims, Lamport, Members},
-    output::{UNDECIDED, called, grouped, say, tell},
+    output::{UNDECIDED, called, grouped, on_stderr, say, tell},
     progress,
 };
 use serde_json::json;
@@ -142,10 +142,10 @@ pub(super) fn check_claims(flags: &Claims) -> anyhow::Result<ExitCode> {
         }
 
         let status_line = StatusLine::new(claim.description, flags.json);
-        let report =
-            claim.check(flags.state_file.as_deref(), &limits, &mut |progress| status_line.show_progress(progress));
+        let result =
+            claim.explore(flags.state_file.as_deref(), &limits, &mut |progress| status_line.show_progress(progress));
         status_line.clear();
-        let report = report?;
+        let (report, is_value_chosen) = result?;
 
         // This is `None` if the search was interrupted or reached a limit.
         let is_confirmed = claim.is_confirmed_by(&report);
@@ -155,6 +155,9 @@ pub(super) fn check_claims(flags: &Claims) -> anyhow::Result<ExitCode> {
         any_mismatch |= is_confirmed == Some(false);
         any_undecided |= is_confirmed.is_none();
         rows.push(report_claim(flags, &claim, &report.progress, is_confirmed));
+        if is_confirmed.is_some() && is_value_chosen == Some(false) {
+            on_stderr(format_args!("warning: no value is chosen in any run of {}", claim.name));
+        }
     }
 
     if flags.json {

@@ -75,6 +75,23 @@ fn small_claims_hold_with_the_expected_state_counts() {
     }
 }
 
+/// The invariants hold trivially in a search that decides nothing. Most claims reach a decision within a few thousand
+/// states, so this test can cover even the largest ones.
+#[test]
+fn every_claim_reaches_a_decision() {
+    let reaches_decision = |claim: &claims::Claim| {
+        [1_000, 10_000, 100_000, usize::MAX].into_iter().any(|states| {
+            let limits = Limits { states, ..Limits::default() };
+            let (_report, is_value_chosen) = claim.explore(None, &limits, &mut |_| {}).expect("no file");
+            is_value_chosen == Some(true)
+        })
+    };
+
+    let undecided: Vec<_> = claims::all().into_iter().filter(|claim| !reaches_decision(claim)).collect();
+    let names: Vec<_> = undecided.iter().map(|claim| claim.name).collect();
+    assert!(names.is_empty(), "no value is chosen in any run of {names:?}");
+}
+
 type ReconfigurableReplica = Changed<paxos::multi::Replica<char>, DropHeartbeatReplies>;
 
 /// Makes a node report a gap in its log as soon as it learns that the membership change has *settled* (completed). This
