@@ -11,7 +11,7 @@ use clap::Args;
 use paxos_catalogue::StoreNode;
 use paxos_process::NodeSet;
 use paxos_server::logging::colours;
-use paxos_sim::{Diagram, Header, Invariant, Script, ScriptError, Scriptable, World};
+use paxos_sim::{Diagram, Header, Invariant, Script, ScriptError, Scriptable, World, panics};
 use paxos_text::{MAX_TEXT, lines, read_file, without_comment};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::json;
@@ -94,7 +94,9 @@ impl Run {
     ) -> anyhow::Result<ExitCode> {
         self.replay_and_print(script, world.setting().quorums.members(), &|script, diagram| {
             let (replayed, panic) = script.replay_until_panic(world.clone(), invariants, diagram)?;
-            Ok(Replayed { text: replayed.text, violated: replayed.violated, panic })
+            let explain = |(invariant, _line): &(Invariant, usize)| script.explain(world.clone(), Some(*invariant));
+            let explanations = replayed.violated.iter().map(explain).collect();
+            Ok(Replayed { text: replayed.text, violated: replayed.violated, explanations, panic })
         })
     }
 
@@ -135,10 +137,12 @@ impl Run {
 
         let has_held = replayed.violated.is_empty() && replayed.panic.is_none();
         let exit_code = ExitCode::from(u8::from(!has_held));
+        let diagram_text =
+            if replayed.panic.is_some() { panics::abridge(diagram.text()) } else { diagram.text().to_owned() };
         if self.json {
             let as_json = |(invariant, line): &(Invariant, _)| json!({"invariant": invariant.name(), "line": line});
             let violated: Vec<_> = replayed.violated.iter().map(as_json).collect();
-            let mut output = json!({"script": replayed.text, "diagram": diagram.text(), "violated": violated});
+            let mut output = json!({"script": replayed.text, "diagram": diagram_text, "violated": violated});
             if let Some(ScriptError { line, what }) = replayed.panic {
                 output["panic"] = json!({"message": what, "line": line});
             }
@@ -148,13 +152,14 @@ impl Run {
 
         say(replayed.text);
         if !self.no_diagram {
-            say(diagram.text());
+            say(&diagram_text);
             if has_held {
                 say(HELD_MESSAGE);
             }
         }
-        for (invariant, line) in &replayed.violated {
+        for ((invariant, line), explanation) in replayed.violated.iter().zip(&replayed.explanations) {
             on_stderr(format_args!("violated: {invariant}, starting at line {line}\n{}", invariant_note(*invariant)));
+            on_stderr(format_args!("note: {explanation}"));
         }
         if let Some(ScriptError { line, what }) = replayed.panic {
             on_stderr(format_args!("panicked at line {line}: {what}\n{PANIC_NOTE}"));
@@ -195,6 +200,8 @@ struct Replayed {
     text: String,
     /// Each violated invariant, with the line at which the violation starts.
     violated: Vec<(Invariant, usize)>,
+    /// For each violation, the votes or proposals that caused it.
+    explanations: Vec<String>,
     /// The line at which a process panicked, with the panic's message.
     panic: Option<ScriptError>,
 }

@@ -58,6 +58,7 @@
 //! `chosen s3` selects the same message. Likewise, `has 0 bytes of the snapshot to s2` selects a `Fetch` that
 //! `has the value of s2`.
 
+mod explain;
 mod missing;
 mod parse;
 mod replay;

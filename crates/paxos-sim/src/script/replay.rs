@@ -247,7 +247,7 @@ type RunInstruction<'a> = &'a mut dyn FnMut(&Instruction, &[Invariant]) -> Resul
 
 /// Executes one instruction in `world`, or returns the reason why it is impossible. `after_choice` is passed on to
 /// [`execute_command`].
-fn execute<P: Scriptable>(
+pub(super) fn execute<P: Scriptable>(
     instruction: &Instruction,
     world: &mut World<P>,
     watch: &mut dyn Watch<P>,

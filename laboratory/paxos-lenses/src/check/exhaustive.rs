@@ -1,21 +1,24 @@
 //! Runs the model checker on one protocol and prints the verdict: either the invariants hold, or a counterexample
 //! violates one or makes a node panic, or the search stopped before it had covered every run.
 
-use std::{fmt::Display, process::ExitCode, str::FromStr, sync::atomic::Ordering};
+use std::{fmt::Display, io, process::ExitCode, str::FromStr, sync::atomic::Ordering};
 
 use paxos_catalogue::{Decision, Graph, Log, Make, Subject, Visitor};
-use paxos_check::{Limits, Progress, Report, SearchError, Verdict, try_check};
+use paxos_check::{Limits, Progress, Report, SearchError, Verdict, explore};
 use paxos_messages::{multi, single};
 use paxos_mutants::Mutant;
 use paxos_process::Value;
 use paxos_quick::{
     checks::counted,
     flags::check::{SearchOptions, SelfDelivery},
-    output::{UNDECIDED, grouped, invalid, say},
+    output::{UNDECIDED, grouped, invalid, on_stderr, say},
     progress,
     replay::{PANIC_NOTE, invariant_note},
 };
-use paxos_sim::{Bounds, ChoiceOf, Header, Invariant, Loopback, Script, Setting, World, panics, write_path};
+use paxos_server::logging::colours;
+use paxos_sim::{
+    Bounds, ChoiceOf, Diagram, Header, Invariant, Loopback, Script, Scriptable, Setting, World, panics, write_path,
+};
 use serde_json::json;
 
 use crate::reporting::{self, StatusLine};
@@ -97,15 +100,18 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> ExhaustiveSearch<
         let model_name =
             mutant.map_or_else(|| (*protocol).to_owned(), |mutant| format!("{protocol}, {}", mutant.name()));
         let state_file = flags.state_file.as_deref().map(|file| (file, model_name.as_str()));
-        let result = try_check(&world, &bounds, &limits, state_file, |progress| status_line.show_progress(progress));
+        let result = explore(&world, &bounds, &limits, state_file, |progress| status_line.show_progress(progress));
         status_line.clear();
 
         let (outcome, path, progress) = match result {
-            Ok(Report { verdict, progress }) => match verdict {
-                Verdict::Holds => (Outcome::Holds, None, progress),
-                Verdict::NotExhaustive => (Outcome::NotExhaustive, None, progress),
-                Verdict::Violated { invariant, path } => (Outcome::Violated(invariant), Some(path), progress),
-            },
+            Ok(exploration) => {
+                let Report { verdict, progress } = exploration.report;
+                match verdict {
+                    Verdict::Holds => (Outcome::Holds { is_value_chosen: exploration.is_value_chosen }, None, progress),
+                    Verdict::NotExhaustive => (Outcome::NotExhaustive, None, progress),
+                    Verdict::Violated { invariant, path } => (Outcome::Violated(invariant), Some(path), progress),
+                }
+            }
             Err(SearchError::Panicked { message, path, progress, .. }) => {
                 (Outcome::Panicked(message), Some(path), *progress)
             }
@@ -113,11 +119,15 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> ExhaustiveSearch<
         };
         let Some(path) = path else {
             self.print(&outcome, &progress, &limits, None);
-            return Ok(ExitCode::from(if outcome == Outcome::Holds { 0 } else { UNDECIDED }));
+            if outcome == (Outcome::Holds { is_value_chosen: Some(false) }) {
+                on_stderr(NOTHING_CHOSEN_WARNING);
+            }
+            return Ok(ExitCode::from(if outcome == Outcome::NotExhaustive { UNDECIDED } else { 0 }));
         };
 
-        let script = self.failing_script(outcome.invariant(), initial_world, world, &path)?;
-        self.print(&outcome, &progress, &limits, Some((&script, path.len())));
+        let script = self.failing_script(outcome.invariant(), initial_world.clone(), world, &path)?;
+        let run = FailingRun::new(&script, path.len(), outcome.invariant(), initial_world)?;
+        self.print(&outcome, &progress, &limits, Some(&run));
 
         let default_file_name = format!("{}.script", mutant.map_or(*protocol, |mutant| mutant.name()));
         if outcome.invariant().is_some() {
@@ -162,11 +172,10 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> ExhaustiveSearch<
         reporting::annotate(&full_script, initial_world)
     }
 
-    /// Prints the verdict, the statistics and any failing run, as text or as JSON. A run is given as its script and its
-    /// number of steps.
-    fn print(&self, outcome: &Outcome, progress: &Progress, limits: &Limits, failing_run: Option<(&str, usize)>) {
+    /// Prints the verdict, the statistics and any failing run, as text or as JSON.
+    fn print(&self, outcome: &Outcome, progress: &Progress, limits: &Limits, failing_run: Option<&FailingRun<'_>>) {
         let flags = self.search_options;
-        let (counterexample, path_length) = failing_run.unzip();
+        let (counterexample, path_length) = failing_run.map(|run| (run.script, run.step_count)).unzip();
         let steps = path_length.map(|length| counted(length, "step")).unwrap_or_default();
         let invariant = outcome.invariant().map(Invariant::name);
         let self_delivery =
@@ -177,7 +186,7 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> ExhaustiveSearch<
                 ("violated", format!("violated: {invariant}, after {steps}\n{}", invariant_note(*invariant)))
             }
             Outcome::Panicked(message) => ("panicked", format!("panicked after {steps}: {message}\n{PANIC_NOTE}")),
-            Outcome::Holds => {
+            Outcome::Holds { .. } => {
                 let coverage_note = match self_delivery {
                     SelfDelivery::InFlight => String::new(),
                     SelfDelivery::AtOnce if self.start_script.is_some() => {
@@ -212,14 +221,17 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> ExhaustiveSearch<
             if let (Some(fields), Some(protocol_fields)) = (output.as_object_mut(), self.json_fields.as_object()) {
                 fields.extend(protocol_fields.clone());
             }
-            if let Outcome::Panicked(message) = outcome {
-                output["panic"] = json!({"message": message});
+            match outcome {
+                Outcome::Panicked(message) => output["panic"] = json!({"message": message}),
+                Outcome::Holds { is_value_chosen } => output["value_chosen"] = json!(is_value_chosen),
+                Outcome::NotExhaustive | Outcome::Violated(_) => {}
             }
             return say(output);
         }
 
-        if let Some(script) = counterexample {
-            say(script);
+        if let Some(run) = failing_run {
+            say(run.script);
+            on_stderr(&run.diagram);
         }
         say(format_args!(
             "search statistics: {} states, {} transitions, depth {}, {}, {} states/s, {}\n\
@@ -233,13 +245,46 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> ExhaustiveSearch<
             progress.collision_chance()
         ));
         say(summary);
+        if let Some(run) = failing_run {
+            say(format_args!("note: {}", run.explanation));
+        }
+    }
+}
+
+/// A run that violates an invariant or makes a node panic, in the forms in which it is printed.
+struct FailingRun<'a> {
+    script: &'a str,
+    /// The number of steps that the search found.
+    step_count: usize,
+    diagram: String,
+    /// The votes or proposals that matter.
+    explanation: String,
+}
+
+impl<'a> FailingRun<'a> {
+    /// Replays `script` in `world` to draw and explain it. `invariant` is `None` if the run ends in a panic.
+    fn new<P: Scriptable>(
+        script: &'a str,
+        step_count: usize,
+        invariant: Option<Invariant>,
+        world: World<P>,
+    ) -> anyhow::Result<Self> {
+        let parsed = Script::parse(script)?;
+        let mut diagram = Diagram::new(world.setting().quorums.members(), colours(&io::stderr()));
+        parsed.replay_until_panic(world.clone(), &Invariant::ALL, &mut diagram)?;
+
+        let explanation = parsed.explain(world, invariant);
+        Ok(Self { script, step_count, diagram: panics::abridge(diagram.text()), explanation })
     }
 }
 
 /// How a search ended: with a [`Verdict`], or with the message of a process that panicked.
 #[derive(PartialEq, Eq)]
 enum Outcome {
-    Holds,
+    /// `is_value_chosen` is `None` if a resumed search can't tell whether any run chooses a value.
+    Holds {
+        is_value_chosen: Option<bool>,
+    },
     NotExhaustive,
     Violated(Invariant),
     Panicked(String),
@@ -264,6 +309,10 @@ fn search_limits(flags: &SearchOptions) -> anyhow::Result<Limits> {
         stop,
     })
 }
+
+const NOTHING_CHOSEN_WARNING: &str = "\
+warning: no value is chosen in any of these runs, so the verdict says little: a protocol that does nothing is safe too
+help: allow more requests or timeouts, or look for a bug that stops all progress with `cargo check-roles`";
 
 const SELF_DELIVERY_NOTE: &str =
     "note: the search covered only runs in which a node receives its own messages immediately";
