@@ -2,17 +2,26 @@
 //!
 //! To use `paxos-check`, you build a [`World`] (a simulated cluster), limit what can happen in it with
 //! [`Bounds`](paxos_sim::Bounds), and pass both to the checker. [`search`] does this for one entry of `scenarios.rs`.
+//!
+//! The searches check only safety, and the easiest way to be safe is to do nothing. `progress.rs` therefore runs the
+//! entries of `schedules.rs` afterwards, in which every running node must learn the chosen values.
 
+mod progress;
+mod run;
 mod scenarios;
+mod schedules;
 
 use std::{env, error::Error, process::ExitCode};
 
-use paxos_check::{Checkable, Limits, SearchError, Verdict, try_check};
+use paxos_check::{Checkable, Limits, SearchError, Verdict, explore};
+use paxos_messages::Timed;
 use paxos_process::NodeId;
 use paxos_quorums::Quorums;
-use paxos_sim::{Invariant, Script, Scriptable, World, panics, write_path};
+use paxos_sim::{Script, Scriptable, World, panics, write_path};
 
+use run::{Failure, Run};
 use scenarios::Scenario;
+use schedules::Schedule;
 
 /// The number of states after which a search stops. Raise it to cover longer runs.
 const MAX_STATES: usize = 100_000;
@@ -22,11 +31,16 @@ fn main() -> ExitCode {
 
     let arguments: Vec<_> = env::args_os().skip(1).map(|argument| argument.to_string_lossy().to_lowercase()).collect();
     let result = match arguments.join(" ").as_str() {
-        "basic" => check_protocol("basic", scenarios::SINGLE_DECREE, paxos_basic::Replica::<char>::new),
-        "multi" => check_protocol("multi", scenarios::LOG, |id, quorums| {
+        "basic" => check_protocol(
+            "basic",
+            scenarios::SINGLE_DECREE,
+            schedules::SINGLE_DECREE,
+            paxos_basic::Replica::<char>::new,
+        ),
+        "multi" => check_protocol("multi", scenarios::LOG, schedules::LOG, |id, quorums| {
             paxos_multi::Replica::<char>::new(id, quorums, paxos_multi::Options::default())
         }),
-        "small" => check_protocol("small", scenarios::LOG, |id, quorums| {
+        "small" => check_protocol("small", scenarios::LOG, schedules::LOG, |id, quorums| {
             paxos_small::Reads::new(paxos_small::Replica::<char>::new(id, quorums))
         }),
         text if text.ends_with("-h") || text.ends_with("help") => {
@@ -45,100 +59,89 @@ fn main() -> ExitCode {
     })
 }
 
-/// Searches the scenarios in order until one fails, and prints the verdict.
-fn check_protocol<P: Checkable + Scriptable>(
+/// Searches the scenarios and then runs the schedules, until one fails. Prints the verdict.
+fn check_protocol<P: Checkable + Scriptable<Timer: Timed>>(
     protocol: &str,
     scenarios: &[Scenario],
+    schedules: &[Schedule],
     new_replica: fn(NodeId, Quorums) -> P,
 ) -> Result<ExitCode, Box<dyn Error>> {
-    let mut coverage = String::new();
-
+    let mut searched = String::new();
     for (number, scenario) in (1..).zip(scenarios) {
         eprintln!("searching {number} of {}: {}", scenarios.len(), scenario.description);
-        let mut script = scenario.start_script(protocol);
-        let setting = Script::parse(&script)?.header.setting();
-        let world = World::new(setting, |id| new_replica(id, setting.quorums));
-
-        match search(world.clone(), &Script::parse(&script)?, scenario)? {
-            Outcome::Holds { runs } => {
-                let star = if scenario.start.is_empty() { "" } else { " *" };
-                coverage += &format!("  {runs:<22}  {} nodes: {}{star}\n", scenario.nodes, scenario.description);
-            }
-            Outcome::Fails { commands } => {
-                script += &commands;
-                print_failure(world, &Script::parse(&script)?)?;
-                return Ok(ExitCode::FAILURE);
-            }
+        match search(Run::new(&scenario.header(protocol), new_replica)?, scenario)? {
+            Outcome::Holds { coverage } => searched += &coverage,
+            Outcome::Fails(failure) => return failure.print(protocol, new_replica),
         }
     }
 
-    println!("holds: no invariant is violated in these runs\n{coverage}{NOT_COVERED}");
+    let mut scheduled = String::new();
+    for schedule in schedules {
+        if let Some(failure) = progress::check(Run::new(&schedule.header(protocol), new_replica)?, schedule)? {
+            return failure.print(protocol, new_replica);
+        }
+        scheduled += &format!("  {} nodes: {}\n", schedule.nodes, schedule.description);
+    }
+
+    println!("holds: no invariant is violated in these runs\n{searched}{SEARCH_NOTES}\n");
+    println!("progress: once the faults end, every running node learns the result in these runs\n{scheduled}{LIMITS}");
     Ok(ExitCode::SUCCESS)
 }
 
 /// The result of one search.
 enum Outcome {
-    /// None of these runs fails.
-    Holds { runs: String },
-    /// The run fails if these commands are added to the scenario's script.
-    Fails { commands: String },
+    /// No run fails. `coverage` is the verdict's line for this search.
+    Holds {
+        coverage: String,
+    },
+    Fails(Failure),
 }
 
-/// Replays `start` in `world`, and searches the runs that continue from there.
-fn search<P: Checkable + Scriptable>(
-    world: World<P>,
-    start: &Script,
-    scenario: &Scenario,
-) -> Result<Outcome, Box<dyn Error>> {
-    let (prepared, panic) = start.replay_until_panic(world, &Invariant::ALL, &mut ())?;
-    if panic.is_some() || !prepared.violated.is_empty() {
-        return Ok(Outcome::Fails { commands: String::new() });
+/// Prepares the scenario's starting state in `run`, and searches the runs that continue from there.
+fn search<P: Checkable + Scriptable>(mut run: Run<P>, scenario: &Scenario) -> Result<Outcome, Box<dyn Error>> {
+    run.execute_all(scenario.start, &mut ())?;
+    if run.has_failed {
+        return Ok(Outcome::Fails(Failure { script: run.script, stall: None }));
     }
 
-    let world = prepared.world.with_nothing_spent();
+    let world: World<P> = run.world.with_nothing_spent();
     let limits = Limits { states: MAX_STATES, ..Limits::default() };
-    let path = match try_check(&world, &scenario.bounds()?, &limits, None, |_| {}) {
-        Ok(report) => match report.verdict {
-            Verdict::Holds => return Ok(Outcome::Holds { runs: "every run".to_owned() }),
-            Verdict::NotExhaustive => {
-                return Ok(Outcome::Holds { runs: format!("runs of up to {} steps", report.progress.depth) });
+    let path = match explore(&world, &scenario.bounds()?, &limits, None, |_| {}) {
+        Ok(exploration) => {
+            let holds_in = |runs: &str| {
+                let star = if scenario.start.is_empty() { "" } else { " *" };
+                let warning = if exploration.is_value_chosen == Some(false) { " (no value is chosen)" } else { "" };
+                let coverage =
+                    format!("  {runs:<22}  {} nodes: {}{star}{warning}\n", scenario.nodes, scenario.description);
+                Ok(Outcome::Holds { coverage })
+            };
+            match exploration.report.verdict {
+                Verdict::Holds => return holds_in("every run"),
+                Verdict::NotExhaustive => {
+                    return holds_in(&format!("runs of up to {} steps", exploration.report.progress.depth));
+                }
+                Verdict::Violated { path, .. } => path,
             }
-            Verdict::Violated { path, .. } => path,
-        },
+        }
         Err(SearchError::Panicked { path, .. }) => path,
         Err(error) => return Err(error.to_string().into()),
     };
 
-    let found = Script::parse(&write_path(&start.header, "", world, &path))?;
+    let header = Script::parse(&run.script)?.header;
+    let found = Script::parse(&write_path(&header, "", world, &path))?;
     let (_header, commands) = found.texts();
-    Ok(Outcome::Fails { commands: format!("# The checker found these steps.\n{}", commands.join("\n")) })
+    let script = format!("{}# The checker found these steps.\n{}", run.script, commands.join("\n"));
+    Ok(Outcome::Fails(Failure { script, stall: None }))
 }
 
-/// Prints a failing run with the effects of each step. Only the script goes to stdout, so that it can be saved.
-fn print_failure<P: Scriptable>(world: World<P>, script: &Script) -> Result<(), Box<dyn Error>> {
-    let (replayed, panic) = script.replay_until_panic(world, &Invariant::ALL, &mut ())?;
-    println!("\n{}", replayed.text);
-
-    for (invariant, _line) in replayed.violated {
-        eprintln!("violated: {invariant}, which requires that {}", invariant.requirement());
-    }
-    if let Some(panic) = panic {
-        eprintln!("panicked: {}", panic.what);
-        eprintln!("note: an assertion often detects a bug in other code, so look at what the last steps did");
-    }
-
-    let protocol = &script.header.protocol;
-    eprintln!(
-        "help: for a diagram, run `cargo check-roles {protocol} > bug.script`, then `cargo paxos run bug.script`"
-    );
-    Ok(())
-}
-
-const NOT_COVERED: &str = "\
+const SEARCH_NOTES: &str = "\
 * starts from a prepared state, and counts its steps from there
 note: messages can be lost or reordered, but requests are in order and a node receives its own messages immediately
-note: not covered: liveness, `learn` requests, other quorums, compaction, batching, lost disks and membership changes
-help: to choose your own bounds, edit examples/searches/check_roles/scenarios.rs or see `cargo paxos check --help`";
+note: not covered: `learn` requests, other quorums, compaction, batching, lost disks and membership changes";
+
+const LIMITS: &str = "\
+note: these are a few fixed schedules, not a proof of liveness
+help: to check more, edit scenarios.rs or schedules.rs in examples/searches/check_roles, or see `cargo paxos check --help`";
 
 const HELP: &str = "\
 Model check the source code in this clone, including your edits
@@ -148,6 +151,9 @@ Usage:
   cargo check-roles multi    Multi-Paxos: multi.rs and multi/ in the same crates
   cargo check-roles small    paxos-small, the single-file Multi-Paxos
 
-A failing run is printed as a script, which `cargo paxos run` can replay.
+It first searches for a run that is unsafe. It then runs a few fixed schedules in which the faults end, and every
+running node must learn the result.
 
-Exit code: 0 no run within the bounds fails; 1 a run fails; 2 invalid arguments; 4 a scenario is invalid.";
+A failing run goes to stdout as a script, which `cargo paxos run` can replay. Its diagram and explanation go to stderr.
+
+Exit code: 0 no run fails; 1 a run is unsafe, stalls or panics; 2 invalid arguments; 4 a scenario is invalid.";

@@ -195,6 +195,24 @@ pub(crate) const LOG: &[Scenario] = &[
         duplicates: 1,
         ..NO_EVENTS
     },
+    // A leader that hears of a higher ballot steps down. Here it hears only of the chosen value, which its rival sends
+    // in reply to an old message.
+    Scenario {
+        description: "a replaced leader's late request to catch up",
+        nodes: 5,
+        start: &[
+            "# n1 misses c, and its request for that value is delayed.",
+            "request n2 campaign; stabilize; cut n2 n1; request n2 propose c; stabilize",
+            "heal n2 n1; fire n2 Heartbeat; deliver; cut n1 n2",
+            "# n1 takes over, and only n1 and n3 vote for a.",
+            "request n1 campaign; stabilize; cut n1 n4; cut n1 n5; request n1 propose a; stabilize",
+            "# n2 finds out that it was replaced, and takes over again. n2, n4 and n5 choose b.",
+            "cut n2 n1; cut n2 n3; fire n2 Heartbeat; stabilize; request n2 campaign; stabilize",
+            "request n2 propose b; stabilize; heal n1 n2; heal n2 n1",
+        ],
+        timeouts: 1,
+        ..NO_EVENTS
+    },
 ];
 
 const TWO_VALUES: &[&str] = &[
@@ -205,16 +223,11 @@ const TWO_VALUES: &[&str] = &[
 ];
 
 impl Scenario {
-    /// Returns the script that creates the cluster and prepares the starting state.
-    pub(crate) fn start_script(&self, protocol: &str) -> String {
+    /// Returns the header of the scenario's script.
+    pub(crate) fn header(&self, protocol: &str) -> String {
         // Syncing the disk needs to be a separate step only if a node can crash before it.
         let disk = if self.crashes == 0 { "disk at-once\n" } else { "" };
-        let mut script = format!("protocol {protocol}\nnodes {}\n{disk}loopback at-once\n\n", self.nodes);
-
-        for command in self.start.iter().flat_map(|line| line.split(';')) {
-            script += &format!("{}\n", command.trim());
-        }
-        script
+        format!("protocol {protocol}\nnodes {}\n{disk}loopback at-once\n\n", self.nodes)
     }
 
     /// Returns the bounds of the search, with requests of the protocol's type `Q`.

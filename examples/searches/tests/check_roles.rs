@@ -13,6 +13,8 @@ fn the_correct_roles_hold_within_the_listed_bounds() {
         let verdict = String::from_utf8(output.stdout).unwrap();
         assert!(output.status.success(), "{verdict}{}", String::from_utf8_lossy(&output.stderr));
 
+        assert!(!verdict.contains("no value is chosen"), "{verdict}");
+
         let golden_file = format!("tests/output/{protocol}.txt");
         if env::var_os("UPDATE_GOLDEN").is_some() {
             fs::write(&golden_file, &verdict).unwrap();
@@ -30,7 +32,7 @@ fn anything_but_one_protocol_is_rejected() {
     }
 }
 
-/// Each entry gives the protocol, a file in `crates`, the old and the new code, and the verdict. The first three are
+/// Each entry gives the protocol, a file in `crates`, the old and the new code, and the verdict. The first four are
 /// the exercises in `docs/src/checker.md`.
 #[rustfmt::skip]
 const EDITS: &[[&str; 5]] = &[
@@ -39,6 +41,13 @@ const EDITS: &[[&str; 5]] = &[
         "violated: ChosenStaysChosen"],
     ["basic", "paxos-proposer/src/single.rs", "out.persist(Record::Round(ballot));", "", "violated: OneValuePerBallot"],
     ["basic", "paxos-acceptor/src/single.rs", "vote.ballot < *promised", "false", "panicked: PromisesOnlyGrow"],
+    ["basic", "paxos-acceptor/src/single.rs", "vote.ballot < *promised", "vote.ballot <= *promised",
+        "stalled: n1, n2 and n3 are still waiting"],
+    ["basic", "paxos-proposer/src/single.rs", "Stage::Idle => self.open(out)", "Stage::Idle => {}",
+        "and no node has set a timer"],
+    ["basic", "paxos-learner/src/single.rs", "Message::Learn { value } => self.learn(value, out)",
+        "learn @ Message::Learn { .. } => out.send(NodeSet::only(self.id), learn)",
+        "never stops sending messages to itself"],
     ["basic", "paxos-learner/src/single.rs", "entry(vote)", "entry(Vote { ballot: Ballot::FAST, ..vote })",
         "violated: OnlyChosenIsLearned"],
     ["multi", "paxos-acceptor/src/multi.rs", "out.persist(Record::Promised(ballot));", "", "violated: DurableBeforeVote"],
@@ -47,15 +56,30 @@ const EDITS: &[[&str; 5]] = &[
     ["multi", "paxos-learner/src/multi/tally.rs", "if self.ballot == ballot {", "if self.ballot >= ballot {",
         "violated: OnlyChosenIsLearned"],
     ["small", "paxos-small/src/replica.rs", "max_by_key", "min_by_key", "violated: ChosenStaysChosen"],
+    ["small", "paxos-small/src/replica.rs", "if self.lead.is_none() {", "if true {", "violated: OnlyChosenIsLearned"],
+    ["multi", "paxos-proposer/src/multi/lead.rs", "!lead.stands(slot, chosen)", "!lead.stands(slot, chosen) && false",
+        "violated: OnlyChosenIsLearned"],
+    ["multi", "paxos-multi/src/leadership.rs", "self.retransmit_lost_proposals(out);", "", "a proposal is lost twice"],
+    ["small", "paxos-small/src/replica.rs", "self.on_alive(from, missing, out)", "_ = missing",
+        "stalled: n3 is still waiting to learn `a`"],
+    ["small", "paxos-small/src/replica.rs", "Event::Start => out.set_timer(Timer::Election)", "Event::Start => {}",
+        "a timeout starts the first election"],
+];
+
+/// Edits in the same format that cost only extra rounds, and must pass.
+#[rustfmt::skip]
+const HARMLESS_EDITS: &[[&str; 5]] = &[
+    ["basic", "paxos-proposer/src/single.rs", "self.opened.max(self.outbid), self.id", "self.opened, self.id", ""],
+    ["multi", "paxos-acceptor/src/multi/pages.rs", "PAGE: usize = 8", "PAGE: usize = 1", ""],
 ];
 
 #[test]
 #[ignore = "long"]
-fn an_edit_to_each_role_produces_a_failing_run() {
+fn each_edit_to_a_role_gets_the_right_verdict() {
     let workspace = tempfile::tempdir().unwrap();
     copy_sources(Path::new("../.."), workspace.path());
 
-    for [protocol, file, old, new, verdict] in EDITS {
+    for [protocol, file, old, new, verdict] in EDITS.iter().chain(HARMLESS_EDITS) {
         let path = workspace.path().join("crates").join(file);
         let source = fs::read_to_string(&path).unwrap();
         assert_eq!(source.matches(old).count(), 1, "{file} has changed, so update the quotation `{old}` in this test");
@@ -68,6 +92,11 @@ fn an_edit_to_each_role_produces_a_failing_run() {
         fs::write(&path, source).unwrap();
 
         let errors = String::from_utf8_lossy(&output.stderr);
+        if verdict.is_empty() {
+            assert!(output.status.success(), "without `{old}`: {errors}");
+            continue;
+        }
+        assert!(errors.contains("├──────▶│"), "the diagram is missing from: {errors}");
         assert!(output.status.code() == Some(1) && errors.contains(verdict), "without `{old}`: {errors}");
         assert!(Script::parse(&String::from_utf8_lossy(&output.stdout)).unwrap().has_commands());
     }

@@ -1,0 +1,176 @@
+//! The runs in which `cargo check-roles` expects progress. Each one exercises a reason why Paxos has a retry, a timer or
+//! a majority.
+//!
+//! A schedule lists only the requests and the faults. `progress.rs` then repairs all links and lets the timers fire.
+//! Nodes that are still down stay down.
+
+/// Requests and faults, after which every running node must learn the result.
+pub(crate) struct Schedule {
+    pub(crate) description: &'static str,
+    pub(crate) nodes: u8,
+    /// Script commands, separated by semicolons. As in a [scenario](crate::scenarios::Scenario), they never name a
+    /// message.
+    pub(crate) commands: &'static [&'static str],
+    pub(crate) recovery: Recovery,
+}
+
+/// What the nodes may use to recover from the faults, and what they must learn.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Recovery {
+    /// All timers fire, and each node must learn any one value.
+    Retries,
+    /// Only the heartbeat timer fires, and each node must learn every command. An election would repair almost
+    /// anything, but a real cluster doesn't hold one while its leader's heartbeats arrive.
+    SameLeader,
+    /// All timers fire, and each node must learn every command.
+    Election,
+}
+
+impl Schedule {
+    /// Returns the header of the schedule's script.
+    pub(crate) fn header(&self, protocol: &str) -> String {
+        format!("protocol {protocol}\nnodes {}\ndisk at-once\nloopback at-once\n\n", self.nodes)
+    }
+}
+
+const DECREE: Schedule = Schedule { description: "", nodes: 3, commands: &[], recovery: Recovery::Retries };
+
+/// The schedules for Basic Paxos.
+pub(crate) const SINGLE_DECREE: &[Schedule] = &[
+    Schedule { description: "no faults", commands: &["request n1 propose a"], ..DECREE },
+    Schedule { description: "one node is down", commands: &["crash n3; request n1 propose a"], ..DECREE },
+    Schedule {
+        description: "two nodes are down",
+        nodes: 5,
+        commands: &["crash n1; crash n2; request n5 propose a"],
+        ..DECREE
+    },
+    Schedule {
+        description: "phase 1 loses its messages twice",
+        commands: &["cut n1 n2; cut n1 n3; request n1 propose a; fire n1 Retry"],
+        ..DECREE
+    },
+    Schedule {
+        description: "phase 2 loses its messages",
+        commands: &["request n1 propose a; deliver; cut n1 n2; cut n1 n3; deliver"],
+        ..DECREE
+    },
+    Schedule {
+        description: "the votes are lost",
+        commands: &["request n1 propose a; deliver; deliver; cut n2 n1; cut n3 n1; deliver"],
+        ..DECREE
+    },
+    Schedule {
+        description: "a proposer is refused because of a rival that has crashed",
+        commands: &["cut n3 n1; request n3 propose b; deliver; crash n3; request n1 propose a"],
+        ..DECREE
+    },
+    Schedule {
+        description: "a second proposer after a split vote",
+        commands: &[
+            "# Only n1 votes for a, and only n2 votes for b.",
+            "cut n1 n2; request n1 propose a; deliver; cut n1 n3; deliver",
+            "cut n2 n1; request n2 propose b; deliver; cut n2 n3; deliver; crash n3",
+        ],
+        ..DECREE
+    },
+    Schedule {
+        description: "a proposer restarts and proposes again",
+        commands: &[
+            "crash n3; request n1 propose a; deliver; cut n1 n2; deliver",
+            "crash n1; restart n1; heal; request n1 propose b",
+        ],
+        ..DECREE
+    },
+    Schedule {
+        description: "a node that missed the decision asks for it",
+        commands: &["cut n3; request n1 propose a; stabilize; heal; request n3 learn"],
+        ..DECREE
+    },
+];
+
+const SAME_LEADER: Schedule = Schedule { recovery: Recovery::SameLeader, ..DECREE };
+const ELECTION: Schedule = Schedule { recovery: Recovery::Election, ..DECREE };
+
+/// The schedules for both versions of Multi-Paxos.
+pub(crate) const LOG: &[Schedule] = &[
+    Schedule {
+        description: "no faults",
+        commands: &["request n1 campaign; stabilize; request n1 propose a; request n1 propose b"],
+        ..SAME_LEADER
+    },
+    Schedule {
+        description: "one node is down",
+        commands: &["crash n3; request n1 campaign; stabilize; request n1 propose a"],
+        ..SAME_LEADER
+    },
+    Schedule {
+        description: "a proposal is lost twice",
+        commands: &["request n1 campaign; stabilize; cut n1 n2; cut n1 n3; request n1 propose a; fire n1 Heartbeat"],
+        ..SAME_LEADER
+    },
+    Schedule {
+        description: "the votes are lost",
+        commands: &["request n1 campaign; stabilize; cut n2 n1; cut n3 n1; request n1 propose a; stabilize"],
+        ..SAME_LEADER
+    },
+    Schedule {
+        description: "a follower misses the last command",
+        commands: &["request n1 campaign; stabilize; cut n3; request n1 propose a; stabilize"],
+        ..SAME_LEADER
+    },
+    Schedule {
+        description: "a follower has a gap, and its first attempt to catch up is lost",
+        commands: &[
+            "request n1 campaign; stabilize; cut n3; request n1 propose a; stabilize",
+            "heal n1 n3; request n1 propose b; stabilize; fire n1 Heartbeat; stabilize",
+        ],
+        ..SAME_LEADER
+    },
+    Schedule {
+        description: "a follower restarts",
+        commands: &[
+            "request n1 campaign; stabilize; request n1 propose a; stabilize",
+            "crash n2; restart n2; crash n3; request n1 propose b",
+        ],
+        ..SAME_LEADER
+    },
+    Schedule {
+        description: "a timeout starts the first election, with two nodes down",
+        nodes: 5,
+        commands: &["crash n1; crash n2; request n5 propose a"],
+        ..ELECTION
+    },
+    Schedule {
+        description: "every node's first election loses its messages",
+        commands: &[
+            "cut n1; cut n2; cut n3; fire n1 Election; fire n2 Election; fire n3 Election; request n1 propose a",
+        ],
+        ..ELECTION
+    },
+    Schedule {
+        description: "a timeout starts a failover that leaves a hole",
+        commands: &[
+            "# Only n1 votes for a, in s0. n1 and n2 choose b, in s1.",
+            "request n1 campaign; stabilize; cut n1 n2; cut n1 n3; request n1 propose a",
+            "heal n1 n2; request n1 propose b; stabilize; crash n1",
+        ],
+        ..ELECTION
+    },
+    Schedule {
+        description: "a new leader has missed chosen commands",
+        commands: &[
+            "request n1 campaign; stabilize; cut n3; request n1 propose a; request n1 propose b; stabilize",
+            "fire n1 Heartbeat; stabilize; crash n1; heal; request n3 campaign; stabilize; request n3 propose c",
+        ],
+        ..ELECTION
+    },
+    Schedule {
+        description: "a replaced leader returns, and its successor crashes",
+        commands: &[
+            "request n1 campaign; stabilize; cut n1; request n1 propose a",
+            "request n2 campaign; stabilize; request n2 propose b; stabilize; crash n2",
+        ],
+        ..ELECTION
+    },
+];
