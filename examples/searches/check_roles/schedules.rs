@@ -1,5 +1,5 @@
-//! The runs in which `cargo check-roles` expects progress. Each one exercises a reason why Paxos has a retry, a timer or
-//! a majority.
+//! The runs in which `cargo check-roles` expects progress. Each one exercises a reason why Paxos has a retry, a timer
+//! or a majority.
 //!
 //! A schedule lists only the requests and the faults. `progress.rs` then repairs all links and lets the timers fire.
 //! Nodes that are still down stay down.
