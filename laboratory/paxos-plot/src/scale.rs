@@ -80,6 +80,10 @@ impl Scale {
         let magnitude = low.abs().max(high.abs());
         if high - low <= magnitude * 1e-9 {
             (low, high) = if magnitude == 0.0 { (0.0, 1.0) } else { (low.min(0.0) * 1.5, high.max(0.0) * 1.5) };
+        } else if high - low < magnitude * MIN_RELATIVE_SPAN {
+            // A narrower axis would make a negligible difference look like a trend.
+            let padding = (magnitude * MIN_RELATIVE_SPAN - (high - low)) / 2.0;
+            (low, high) = (low - padding, high + padding);
         }
 
         // Integer data gets integer ticks, because half a node would be meaningless. The exception is an axis from 0 to
@@ -160,6 +164,9 @@ fn exact_multiple(count: i64, step: f64) -> f64 {
 
 const MAX_TICKS: usize = 9;
 
+/// A linear axis spans at least this fraction of its largest value.
+const MIN_RELATIVE_SPAN: f64 = 0.2;
+
 /// The largest span of exponents, including one spare at each end, for which a logarithmic axis has minor ticks.
 const MAX_DECADES_WITH_MINOR_TICKS: i32 = 7;
 
@@ -187,7 +194,9 @@ mod tests {
             // Linear steps are 1, 2 or 5 times a power of ten.
             (false, NearData, &[3.0, 97.0][..], "0 20 40 60 80 100"),
             (false, NearData, &[0.0, 1.0], "0 0.2 0.4 0.6 0.8 1.0"),
-            (false, NearData, &[100.0, 104.0], "100 101 102 103 104"),
+            (false, NearData, &[100.0, 130.0], "100 105 110 115 120 125 130"),
+            // Values that hardly differ don't fill the axis.
+            (false, NearData, &[1000.6, 1000.95], "900 950 1,000 1,050 1,100"),
             (false, NearData, &[-30.0, 20.0], "-30 -20 -10 0 10 20"),
             // An axis for bars includes zero.
             (false, Zero, &[100.0, 104.0], "0 20 40 60 80 100"),
