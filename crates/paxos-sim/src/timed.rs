@@ -180,6 +180,13 @@ pub trait System {
     fn keeps_requested_values(&self) -> bool {
         true
     }
+
+    /// A function that replaces a value with a short stand-in, such as its hash, before it enters the history. The
+    /// history otherwise keeps every value until the run ends. Different values must get different stand-ins, and a
+    /// membership change must stay as it is. [`Invariant::Validity`] can't hold for a value that is replaced.
+    fn abbreviation(&self) -> Option<fn(&mut <Self::Process as Observed>::Decree)> {
+        None
+    }
 }
 
 /// The limits on the length of a run.

@@ -42,6 +42,8 @@ pub struct World<P: Observed> {
     network_fingerprint: u64,
     /// The inclusive range of slots that have had new messages since the invariants were last checked.
     unchecked_slots: Option<(Slot, Slot)>,
+    /// Shortens each value before it enters the history, for long simulations with large values.
+    pub(crate) abbreviate: Option<fn(&mut P::Decree)>,
 }
 
 impl<P: Observed + Clone + Hash> World<P> {
@@ -75,6 +77,7 @@ impl<P: Observed + Clone + Hash> World<P> {
             spent: Spent::default(),
             network_fingerprint: 0,
             unchecked_slots: None,
+            abbreviate: None,
         };
         for position in 0..world.nodes.len() {
             world.step(position, Event::Start, &mut ());
@@ -386,7 +389,16 @@ impl<P: Observed + Clone + Hash> World<P> {
     #[inline(never)]
     pub fn fingerprint(&self) -> u64 {
         // The setting never changes, and `network_fingerprint` stands for the network.
-        let Self { setting: _, nodes, network: _, history, spent, network_fingerprint, unchecked_slots: _ } = self;
+        let Self {
+            setting: _,
+            nodes,
+            network: _,
+            history,
+            spent,
+            network_fingerprint,
+            unchecked_slots: _,
+            abbreviate: _,
+        } = self;
 
         // A choice changes only one node, so the other nodes' cached fingerprints are still valid.
         let nodes_fingerprint =
@@ -417,6 +429,7 @@ impl<P: Observed> Clone for World<P> {
             spent: self.spent,
             network_fingerprint: self.network_fingerprint,
             unchecked_slots: self.unchecked_slots,
+            abbreviate: self.abbreviate,
         }
     }
 
@@ -444,6 +457,7 @@ impl<P: Observed> Clone for World<P> {
         self.spent = source.spent;
         self.network_fingerprint = source.network_fingerprint;
         self.unchecked_slots = source.unchecked_slots;
+        self.abbreviate = source.abbreviate;
     }
 }
 

@@ -178,6 +178,7 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
         };
 
         engine.world.history_mut().keeps_requested_values = system.keeps_requested_values();
+        engine.world.abbreviate = system.abbreviation();
         engine.start_nodes();
         engine
     }

@@ -151,6 +151,17 @@ impl<P: Observed + Clone + Hash> World<P> {
         Driver::new(self, position, watch).run(Some(event));
     }
 
+    /// Shortens the values that the history would keep from `fact`, if this world does that.
+    fn abbreviate_values(&self, fact: &mut Fact<P::Decree>) {
+        let Some(abbreviate) = self.abbreviate else { return };
+        match fact {
+            Fact::Proposed { value, .. } | Fact::Learned { value, .. } => abbreviate(value),
+            Fact::Voted { vote, .. } => abbreviate(&mut vote.value),
+            Fact::VotedAll { values, .. } => values.iter_mut().for_each(abbreviate),
+            _ => {}
+        }
+    }
+
     /// Extends the range of slots that the next invariant check covers to include those of `fact`.
     fn mark_unchecked(&mut self, fact: &Fact<P::Decree>) {
         if let Some((fact_first, fact_last)) = slot_range(fact) {
@@ -282,7 +293,7 @@ impl<'a, P: Observed + Clone + Hash> Driver<'a, P> {
 
     /// Reports a fact about this node to the observer and adds it to the history. Reads and deliveries are checked
     /// immediately.
-    fn establish_fact(&mut self, fact: Fact<P::Decree>) {
+    fn establish_fact(&mut self, mut fact: Fact<P::Decree>) {
         if let Fact::All(facts) = fact {
             return self.establish_facts(facts);
         }
@@ -317,6 +328,7 @@ impl<'a, P: Observed + Clone + Hash> Driver<'a, P> {
             slot_range(&fact).unwrap_or((Slot(0), Slot(0)))
         };
         let changes = membership_changes(&node.process, &fact);
+        self.world.abbreviate_values(&mut fact);
         self.world.history_mut().record_fact(self.id, fact, &|| node.disk.memory_of(first, last));
 
         for change in changes {
@@ -347,7 +359,12 @@ impl<'a, P: Observed + Clone + Hash> Driver<'a, P> {
                 self.watch.see(Happening::Fact(self.id, &fact));
                 self.world.mark_unchecked(&fact);
                 self.mark_valid_if_requested(value);
-                proposals.push((*slot, *ballot, value.clone()));
+
+                let mut value = value.clone();
+                if let Some(abbreviate) = self.world.abbreviate {
+                    abbreviate(&mut value);
+                }
+                proposals.push((*slot, *ballot, value));
             } else {
                 self.establish_fact(fact);
             }
