@@ -42,11 +42,14 @@ pub(crate) fn summary(experiments: &[Experiment]) -> Option<Section> {
     let table = Table { caption: String::new(), head, rows: rows.iter().map(|row| row.cells(&columns)).collect() };
 
     let mut note = "These are simulations of our implementations.".to_owned();
-    if columns.iter().any(|protocol| protocol.orders_by_key()) {
-        note += " CASPaxos and EPaxos have no leader.";
+    if columns.iter().any(|protocol| protocol.name == "cas") {
+        note += " Except with popular keys, each client rewrites its own keys, which lets CASPaxos skip phase 1.";
     }
     if columns.iter().any(|protocol| ["basic", "fast"].contains(&protocol.name)) {
         note += "\nThe clients of Basic and Fast Paxos all start at one proposer, except where a node crashes.";
+    }
+    if experiments.iter().any(|experiment| experiment.scenario.name == "quorums") {
+        note += "\nFlexible quorums relieve a busy or distant leader, but need more nodes for an election (`quorums`).";
     }
     let text = [note].into_iter().chain(rows.iter().flat_map(Row::warnings)).collect();
 
@@ -97,7 +100,7 @@ impl Row {
     }
 
     fn cells(&self, columns: &[&Contender]) -> Vec<String> {
-        let Situation { name, measure, expected_winners, reason, figure, .. } = *self.situation;
+        let Situation { name, measure, expected_winners, reasons, figure, .. } = *self.situation;
         let direction = if self.situation.is_throughput() { "higher" } else { "lower" };
         let winners = self.winners();
 
@@ -107,19 +110,26 @@ impl Row {
             cells.push(entry.map_or_else(|| "–".to_owned(), |entry| entry.format(winners.contains(&column.name))));
         }
 
-        // The reason was written for one outcome, so it mustn't appear beside another.
+        // The reasons were written for one outcome, so they mustn't appear beside another.
         let mut measured = self.entries.iter().map(|entry| entry.protocol.name);
         let is_as_expected =
             !winners.is_empty() && measured.all(|name| winners.contains(&name) == expected_winners.contains(&name));
         let reason = if !self.has_enough_runs {
-            "There are too few runs to rank the protocols."
+            "There are too few runs to rank the protocols.".to_owned()
         } else if is_as_expected {
-            reason
+            let relevant = reasons.iter().filter(|sentence| self.has_all_protocols_in(sentence));
+            relevant.copied().collect::<Vec<_>>().join(" ")
         } else {
-            ""
+            String::new()
         };
-        cells.extend([reason.to_owned(), figure.to_owned()]);
+        cells.extend([reason, figure.to_owned()]);
         cells
+    }
+
+    /// Returns whether this row has a result for every protocol that `sentence` names.
+    fn has_all_protocols_in(&self, sentence: &str) -> bool {
+        let mut named = MAIN_COLUMNS.iter().filter(|(_, heading)| sentence.contains(heading));
+        named.all(|(name, _)| self.entries.iter().any(|entry| entry.protocol.name == *name))
     }
 
     fn warnings(&self) -> impl Iterator<Item = String> {

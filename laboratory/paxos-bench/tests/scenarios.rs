@@ -46,7 +46,7 @@ fn point_names_are_unique() {
 
 /// The names of the book's figures that come from the simulator, separated by spaces.
 const BOOK_FIGURES: &str = "rate-3 regions conflict egalitarian egalitarian-tail slow crash-leader hot skew payload \
-                            loss-throughput \
+                            loss-throughput distant \
                             partial zones-gone elections-randomness elections-length elections-randomness-paper \
                             elections-length-paper elections-wide-area quorums-paper quorums-busy quorums-crashes";
 
@@ -221,6 +221,7 @@ fn with_current_summary(experiments: &[Experiment]) -> String {
             result.split_once('*').map_or(result.clone(), |(value, mark)| format!("**{value}**{mark}"))
         };
         let results: Vec<_> = results.iter().map(embolden).collect();
+        let reason = reason.replace("`duel`", "[`duel`](expected.md#competing-proposers)");
         table += &format!("| [{name}](figures/{figure}.svg) ({measure}) | {} | {reason} |\n", results.join(" | "));
     }
 
@@ -232,7 +233,7 @@ fn with_current_summary(experiments: &[Experiment]) -> String {
 }
 
 /// The scenarios that run by default. All of them run with `PAXOS_FULL=1`, which the long checks set.
-const DEFAULT_SCENARIOS: [&str; 5] = ["crash", "members", "partial", "slow", "zones"];
+const DEFAULT_SCENARIOS: [&str; 6] = ["crash", "distant", "members", "partial", "slow", "zones"];
 
 #[test]
 fn expected_results_hold_and_match_the_book() {

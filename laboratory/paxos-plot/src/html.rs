@@ -22,7 +22,7 @@ impl Report {
                         header {
                             h1 { (self.title) }
                             @for text in &self.lead { p.warning[text.starts_with("Warning: ")] { (text) } }
-                            @if let Some(section) = self.summary() { (summary::render(section)) }
+                            @if let Some(section) = self.summary() { (summary::render(section, self)) }
                         }
                         (render_contents(&self.sections))
                         main {

@@ -3,7 +3,7 @@
 //! The summary is stored as an ordinary [`Section`] called [`SECTION_NAME`], so every version can read a saved report.
 //! Each row of its table has a name, a measure, any number of results, a reason and the name of a figure. A result may
 //! end with [`BEST_MARK`] and [`WARNING_MARK`]. The section's first paragraph is a note on the whole table, and the
-//! others are the warnings.
+//! others are the warnings. In a reason or in the note, a name in backticks refers to another section.
 
 use maud::{Markup, html};
 
@@ -56,7 +56,7 @@ pub fn text(section: &Section) -> String {
     lines.join("\n")
 }
 
-pub(crate) fn render(section: &Section) -> Markup {
+pub(crate) fn render(section: &Section, report: &Report) -> Markup {
     let rows = rows(section);
     let Some((header, body)) = rows.split_first() else { return html! {} };
 
@@ -73,12 +73,12 @@ pub(crate) fn render(section: &Section) -> Markup {
                             th scope="col" { @if body.iter().any(|row| !row.reason.is_empty()) { (header.reason) } }
                         }
                     }
-                    tbody { @for row in body { (render_row(row)) } }
+                    tbody { @for row in body { (render_row(row, report)) } }
                 }
             }
             p {
                 strong { "Bold" } " is best, or tied for best. A dash means not measured. "
-                @if let Some(note) = section.text.first() { (note) }
+                @if let Some(note) = section.text.first() { (with_links(note, report)) }
             }
             @if section.text.len() > 1 {
                 details {
@@ -90,7 +90,7 @@ pub(crate) fn render(section: &Section) -> Markup {
     }
 }
 
-fn render_row(row: &Row<'_>) -> Markup {
+fn render_row(row: &Row<'_>, report: &Report) -> Markup {
     html! {
         tr {
             th scope="row" { a href={ "#" (row.figure) } { (row.name) } " " small { (row.measure) } }
@@ -102,7 +102,22 @@ fn render_row(row: &Row<'_>) -> Markup {
                     @if marks.contains(WARNING_MARK) { span class="mark" { (WARNING_MARK) } }
                 }
             }
-            td class="reason" { (row.reason) }
+            td class="reason" { (with_links(row.reason, report)) }
+        }
+    }
+}
+
+/// Renders `text`, in which each name in backticks links to that section if the report has one.
+fn with_links(text: &str, report: &Report) -> Markup {
+    html! {
+        @for (index, part) in text.split('`').enumerate() {
+            @if index % 2 == 0 {
+                (part)
+            } @else if report.sections.iter().any(|section| section.name == part) {
+                a href={ "#" (part) } { (part) }
+            } @else {
+                code { (part) }
+            }
         }
     }
 }

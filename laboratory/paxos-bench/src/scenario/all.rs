@@ -6,6 +6,7 @@ pub(super) const FILES: &[&str] = &[
     include_str!("../scenarios/regions.toml"),
     include_str!("../scenarios/conflict.toml"),
     include_str!("../scenarios/egalitarian.toml"),
+    include_str!("../scenarios/distant.toml"),
     include_str!("../scenarios/duel.toml"),
     include_str!("../scenarios/slow.toml"),
     include_str!("../scenarios/crash.toml"),

@@ -18,9 +18,11 @@ pub(super) struct Situation {
     tie_factor: f64,
     /// With fewer runs of any protocol, the order could be noise, so the row has no winners.
     pub(super) min_runs: usize,
-    /// The outcome that `reason` explains. The table marks the measured winners, whichever they are.
+    /// The outcome that `reasons` explain. The table marks the measured winners, whichever they are.
     pub(super) expected_winners: &'static [&'static str],
-    pub(super) reason: &'static str,
+    /// Sentences that say why those protocols win, and what would change that. A sentence is shown only if all the
+    /// protocols that it names were measured. A name in backticks refers to a scenario.
+    pub(super) reasons: &'static [&'static str],
 }
 
 impl Situation {
@@ -52,7 +54,7 @@ pub(super) const SITUATIONS: &[Situation] = &[
         tie_factor: 1.05,
         min_runs: 1,
         expected_winners: &["multi", "raft", "fast"],
-        reason: "Multi-Paxos runs phase 1 once, whereas Basic Paxos repeats it for every write.",
+        reasons: &["Basic Paxos repeats phase 1 for every write.", "Fast Paxos ties only if a single node proposes."],
     },
     Situation {
         name: "peak load, no batching",
@@ -65,7 +67,10 @@ pub(super) const SITUATIONS: &[Situation] = &[
         tie_factor: 1.05,
         min_runs: 1,
         expected_winners: &["epaxos"],
-        reason: "EPaxos shares out the leader's work. A leader that contacts fewer nodes gains as much.",
+        reasons: &[
+            "EPaxos wins because the simulator charges every message the same.",
+            "On real threads, our EPaxos needs twice a leader's CPU time.",
+        ],
     },
     Situation {
         name: "300 clients, with batching",
@@ -78,7 +83,11 @@ pub(super) const SITUATIONS: &[Situation] = &[
         tie_factor: 1.05,
         min_runs: 1,
         expected_winners: &["multi", "raft"],
-        reason: "A log batches any writes, but our CASPaxos and EPaxos only those to one key.",
+        reasons: &[
+            "A log batches any writes.",
+            "Our CASPaxos and EPaxos batch only those to one key.",
+            "Without batching, CASPaxos beats Multi-Paxos.",
+        ],
     },
     Situation {
         name: "five regions, no conflicts",
@@ -91,7 +100,26 @@ pub(super) const SITUATIONS: &[Situation] = &[
         tie_factor: 1.05,
         min_runs: 1,
         expected_winners: &["cas", "epaxos"],
-        reason: "Without a leader, a write only has to reach the nearest nodes.",
+        reasons: &[
+            "Without a leader, a write needs only the nearest nodes.",
+            "With many keys per client, CASPaxos needs phase 1 and comes last.",
+        ],
+    },
+    Situation {
+        name: "one writer, far from the leader",
+        measure: "median, ms",
+        scenario: "distant",
+        panel: "",
+        position: Some(0.0),
+        statistic: "p50",
+        figure: "distant",
+        tie_factor: 1.05,
+        min_runs: 1,
+        expected_winners: &["cas", "epaxos"],
+        reasons: &[
+            "Fast Paxos also beats the leader, unless writers compete (`duel`).",
+            "A leader next to the writer would tie for best.",
+        ],
     },
     Situation {
         name: "popular keys",
@@ -104,7 +132,10 @@ pub(super) const SITUATIONS: &[Situation] = &[
         tie_factor: 1.3,
         min_runs: 1,
         expected_winners: &["multi", "raft", "fast"],
-        reason: "One proposer just orders the requests. In CASPaxos, several compete and back off.",
+        reasons: &[
+            "CASPaxos loses only if several nodes write the same key, as here.",
+            "Fast Paxos ties only if a single node proposes.",
+        ],
     },
     Situation {
         name: "128 KiB values",
@@ -117,10 +148,13 @@ pub(super) const SITUATIONS: &[Situation] = &[
         tie_factor: 1.05,
         min_runs: 1,
         expected_winners: &["cas"],
-        reason: "Without a leader, the values leave through every node's network link.",
+        reasons: &[
+            "Clients at every node use every node's link; a leader has one.",
+            "Our Basic and Fast Paxos repeat the value in more messages.",
+        ],
     },
     Situation {
-        name: "leader or proposer crashes",
+        name: "leader's process crashes",
         measure: "mean pause, ms",
         scenario: "crash",
         panel: "leader crashes",
@@ -130,7 +164,10 @@ pub(super) const SITUATIONS: &[Situation] = &[
         tie_factor: 2.0,
         min_runs: 5,
         expected_winners: &["cas", "epaxos"],
-        reason: "A shared log waits for an election or a timeout, but independent keys carry on.",
+        reasons: &[
+            "Independent keys carry on.",
+            "Closed connections speed up our Multi-Paxos. If the machine fails, Basic Paxos recovers sooner.",
+        ],
     },
     Situation {
         name: "10% of messages lost",
@@ -143,6 +180,10 @@ pub(super) const SITUATIONS: &[Situation] = &[
         tie_factor: 1.18,
         min_runs: 5,
         expected_winners: &["multi", "raft", "cas", "epaxos"],
-        reason: "Basic Paxos needs two rounds of replies, and Fast Paxos needs a larger quorum.",
+        reasons: &[
+            "Basic Paxos needs two rounds of replies.",
+            "Fast Paxos needs a larger quorum.",
+            "With many keys, CASPaxos needs two rounds too.",
+        ],
     },
 ];

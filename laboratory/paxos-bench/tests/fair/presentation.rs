@@ -34,6 +34,31 @@ fn summary_marks_the_measured_winners_and_explains_only_the_expected_ones() {
 }
 
 #[test]
+fn summary_gives_no_reason_about_a_protocol_that_was_not_measured() {
+    let reason = |protocols| first_row(run_with_trials("regions", protocols, "")).pop().unwrap();
+
+    assert!(reason("multi,cas").contains("CASPaxos needs phase 1"));
+    assert_eq!(reason("multi,epaxos"), "Without a leader, a write needs only the nearest nodes.");
+}
+
+#[test]
+fn busy_machine_is_reported_only_with_the_real_nodes() {
+    let simulated = run_with_trials("regions", "multi,cas", "");
+    // A simulated run stands in for one on real nodes.
+    let mut real = run_with_trials("custom", "multi", "");
+    real.results.backend = Backend::Threads;
+    let experiments = [simulated, real];
+
+    let busy = Pulse { load: Some(2.0), arithmetic: 1.0, wake: 1.0, sync: None };
+    let report = report(&experiments, Vec::new(), &validity(&experiments, &busy, &busy));
+    assert!(!report.lead.concat().contains("Warning"), "{:?}", report.lead);
+
+    let mentions_load = |section: &&Section| format!("{:?}", section.tables).contains("load average 2");
+    let names: Vec<_> = report.sections.iter().filter(mentions_load).map(|section| section.name.as_str()).collect();
+    assert_eq!(names, ["custom", "validity"]);
+}
+
+#[test]
 fn summary_omits_what_no_longer_applies() {
     assert!(first_row(run_with_trials("regions", "multi,cas", "network=1ms")).is_empty());
     assert!(first_row(run_with_trials("regions", "multi", "")).is_empty());
