@@ -64,6 +64,12 @@ impl Archive {
     /// their *trials* (extra runs with one setting changed). A complete set of runs on real nodes isn't reused, because
     /// a user who repeats that command wants a fresh measurement.
     pub fn resume(&self, scenario: &Scenario, results: &mut Results, seeds: &Range<u64>) {
+        // The report compares the saved runs with these, even if the command is killed before it gets to them.
+        for point in &mut results.points {
+            point.requested_seeds = Some(seeds.clone());
+        }
+        results.request_noisy_runs(seeds.start);
+
         let is_compatible = |saved: &Results| saved.program == results.program && saved.backend == results.backend;
         let Some(saved_results) = self.read(scenario).ok().flatten().filter(is_compatible) else { return };
 
@@ -115,6 +121,8 @@ impl Archive {
                 backup = Some(backup_path);
             }
         }
+
+        results.is_incomplete = results.lacks_runs();
 
         // Write to a temporary file and rename it, so that an interruption can't leave a partial file.
         let temporary_path = path.with_extension("new");

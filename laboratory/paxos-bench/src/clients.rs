@@ -77,6 +77,8 @@ pub(crate) struct Clients {
     operations: Vec<Operation>,
     /// Maps a command's session and sequence number to the index of its operation.
     operation_by_command: BTreeMap<(u64, u64), usize>,
+    /// The number of operations at which the run next checks that it will fit in memory.
+    next_memory_check: usize,
     arrival_count: usize,
     last_client_id: u64,
     has_started: bool,
@@ -121,6 +123,7 @@ impl Clients {
             rng: ChaCha8Rng::seed_from_u64(seed),
             operations: Vec::new(),
             operation_by_command: BTreeMap::new(),
+            next_memory_check: FIRST_MEMORY_CHECK,
             arrival_count: 0,
             last_client_id: workload.clients as u64,
             has_started: false,
@@ -153,6 +156,17 @@ impl Clients {
     /// Whether no request is in flight and no operation is waiting for a client.
     pub(crate) fn is_idle(&self) -> bool {
         self.clients.iter().all(|client| client.pending.is_none()) && self.backlog.iter().all(VecDeque::is_empty)
+    }
+
+    /// Whether so many operations have started that the run should check again whether it will fit in memory.
+    pub(crate) const fn is_memory_check_due(&self) -> bool {
+        self.operations.len() >= self.next_memory_check
+    }
+
+    /// Returns the number of operations so far. The next check is due when that number has doubled.
+    pub(crate) const fn start_memory_check(&mut self) -> usize {
+        self.next_memory_check = 2 * self.operations.len();
+        self.operations.len()
     }
 
     /// Starts the workload. In an open loop, the first operation is due immediately. A client with a request in flight
@@ -408,4 +422,6 @@ fn write_number(value: &Bytes) -> u64 {
 }
 
 /// A key is renamed after this many uses, which keeps its history short and fast to check.
-const MAX_USES_PER_KEY: u64 = 250;
+pub(crate) const MAX_USES_PER_KEY: u64 = 250;
+/// A run with fewer operations than this needs too little memory to be worth checking.
+const FIRST_MEMORY_CHECK: usize = 200_000;

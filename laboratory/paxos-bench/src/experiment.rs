@@ -102,7 +102,23 @@ impl Experiment {
         let timeouts = format!(
             "heartbeat interval {heartbeat}, minimum election timeout {election}, client timeout {client_timeout}"
         );
-        (!overrides.is_empty()).then(|| format!("Changed: {overrides}. Warm-up {warm_up}{length}, {timeouts}."))
+        let keys = self.note_on_keys().unwrap_or_default();
+        (!overrides.is_empty()).then(|| format!("Changed: {overrides}. Warm-up {warm_up}{length}, {timeouts}.{keys}"))
+    }
+
+    /// Says if the number of keys was reduced so that the store fits in memory.
+    fn note_on_keys(&self) -> Option<String> {
+        let settings = self.results.points.iter().map(|point| &point.cell.setting);
+        let reduced = settings.filter(|setting| setting.workload.keys == setting.max_keys());
+        let fewest = reduced.map(|setting| setting.workload.keys).min()?;
+
+        let is_derived = !self.results.overridden_keys().contains(&"workload.keys");
+        is_derived.then(|| {
+            format!(
+                " To fit in memory, runs use as few as {fewest} keys, which makes conflicts on shared keys more likely \
+                 (use --set workload.keys=N)."
+            )
+        })
     }
 
     /// Returns a hash of the protocols and settings of all points. Identical points give the same hash.

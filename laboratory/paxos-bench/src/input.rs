@@ -11,7 +11,8 @@ use crate::{Cell, Network, Question, Scenario, Setting};
 ///
 /// # Errors
 ///
-/// Returns a message for the user if the file can't be read, or if an override or a line in the schedule is invalid.
+/// Returns a message for the user if the file can't be read, if an override or a line in the schedule is invalid, or
+/// if a run wouldn't fit in this machine's memory.
 pub fn changed_points(
     (scenario, cells): (&Scenario, Vec<Cell>),
     changes: &[String],
@@ -37,6 +38,11 @@ pub fn changed_points(
     }
 
     let cells = Question::new(changes, schedule.clone())?.points(scenario, cells)?;
+    for Cell { contender, setting, .. } in cells.iter().filter(|_| !changes.is_empty()) {
+        let result = setting.check_memory(contender.protocol, setting.estimated_operations(contender.protocol));
+        result.map_err(|reason| format!("{}: {reason}", contender.display_title()))?;
+    }
+
     if let Some((file, text)) = schedule {
         // Warn here only about lines that have no effect on any point. The others are reported below the table.
         let mut warnings_per_point = cells.iter().map(|cell| cell.idle_lines(&text));

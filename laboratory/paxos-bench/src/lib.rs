@@ -18,7 +18,7 @@
 //! Read the source in this order:
 //!
 //! 1. [`Setting`] holds the configuration that all protocols share, and [`Workload`] describes the clients' requests.
-//!    `window` derives the timeouts and the length of a run from them.
+//!    `window` derives the timeouts and the length of a run from them, and `memory` checks that the run will fit.
 //! 2. `clients` implements the clients.
 //! 3. `steps` defines the steps of a run, which are the same for simulated and real nodes. `sim` simulates a real
 //!    node's event loop in virtual time, and `real` runs nodes as threads or as [`Processes`].
@@ -34,6 +34,7 @@ mod setting;
 
 mod change;
 mod flaw;
+mod memory;
 mod network;
 mod paths;
 mod schedule;
@@ -80,6 +81,7 @@ mod input;
 mod question;
 
 mod results;
+mod status;
 
 // Names, descriptions and warnings for the results.
 mod choices;
@@ -143,6 +145,7 @@ pub use schedule::FAULTS;
 pub use setting::{Costs, Fault, Setting, Timing};
 pub use short_names::SHORT_NAMES;
 pub use statistics::{Estimate, Number, Statistic, mean_of, median, percentile, percentile_of, statistic};
+pub use status::completion;
 pub use validity::validity;
 pub use workload::{Arrivals, Reads, Workload};
 

@@ -117,7 +117,13 @@ impl Results {
 
     /// Runs each cell once. Each cell is paired with the index of the row that it is a trial for.
     fn run_trials(&self, cells: Vec<(usize, Cell)>, seed: u64, stop: &AtomicBool) -> Vec<Trial> {
-        let (rows, cells): (Vec<_>, Vec<_>) = cells.into_iter().unzip();
+        let (rows, mut cells): (Vec<_>, Vec<Cell>) = cells.into_iter().unzip();
+        if !self.overrides().is_empty() {
+            for Cell { contender, setting, .. } in &mut cells {
+                setting.shorten_trial_with_large_values(contender.protocol);
+            }
+        }
+
         let run_count = 1;
         let is_whole_scenario = false;
         let mut results = Self::new(cells, self.backend.clone(), run_count, is_whole_scenario, "");
@@ -158,10 +164,16 @@ impl Measured {
         // Each entry has a condition and the change to try if it holds. `workload.ask=1` sends all clients to one node,
         // which avoids collisions between proposers, and `workload.ask=null` sends each to its nearest node.
         let (min_backoff, max_backoff) = timing.retry;
+        // With large values, a backoff that ends while the proposals are still queued would only flood the links.
+        let queueing_time = workload.clients as f64 * setting.transfer_time(protocol);
+        let can_shorten_backoff = backs_off && queueing_time < (max_backoff / 10) as f64;
         let changes = [
             (fills_pipeline, format!("pipeline={}", (16 * pipeline).min(1_024))),
             (needs_more_clients, format!("clients={}", (4 * workload.clients).min(MAX_SESSIONS))),
-            (backs_off, format!("timing.retry={}..{}", format_time(min_backoff / 10), format_time(max_backoff / 10))),
+            (
+                can_shorten_backoff,
+                format!("timing.retry={}..{}", format_time(min_backoff / 10), format_time(max_backoff / 10)),
+            ),
             (has_collisions && workload.ask.is_none() && setting.faults.is_empty(), "workload.ask=1".to_owned()),
             (!protocol.has_leader(), "workload.ask=null".to_owned()),
         ];

@@ -110,7 +110,7 @@ impl Question {
         Ok(name_by_settings(&points, &multi_valued_keys, names_are_stale))
     }
 
-    /// Adapts a point's faults, number of clients and run length to its `changed` setting.
+    /// Adapts a point's faults, numbers of clients and keys, and run length to its `changed` setting.
     fn adapt_setting(&self, mut changed: Setting, Cell { setting: original, contender, .. }: &Cell) -> Setting {
         let explicit = ExplicitSettings { protocol: Some(contender.protocol), ..self.explicit_settings() };
 
@@ -131,7 +131,11 @@ impl Question {
             changed.workload.clients = changed.workload.clients.max(changed.required_clients());
         }
 
-        changed.with_scaled_window(original, explicit)
+        let scaled = changed.with_scaled_window(original, explicit);
+        if self.is_overridden("workload.keys") || self.is_overridden("workload") {
+            return scaled;
+        }
+        scaled.with_keys_that_fit(contender.protocol).unwrap_or(scaled)
     }
 
     /// Returns whether the user has overridden the setting with this key.

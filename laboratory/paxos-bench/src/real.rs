@@ -29,6 +29,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use paxos_catalogue::Protocol;
 use paxos_kv::{Ask, Reply, Status, client::Config};
 use paxos_messages::Slot;
 use paxos_process::{NodeId, NodeSet};
@@ -120,7 +121,7 @@ fn run_on_cluster(
     cluster: Box<dyn Cluster + '_>,
     config: &Config,
     storage: Storage,
-    has_leader: bool,
+    protocol: Protocol,
     setting: &Setting,
     seed: u64,
     stop: &AtomicBool,
@@ -130,8 +131,8 @@ fn run_on_cluster(
         nodes: NodeSet::first(setting.nodes.len() as u8),
         retry_delay: setting.timing.heartbeat / 5,
         started_at: Instant::now(),
-        clients: Clients::new(setting, has_leader, seed),
-        has_leader,
+        clients: Clients::new(setting, protocol.has_leader(), seed),
+        protocol,
         agenda: Agenda::new(),
         response_counts: BTreeMap::new(),
         baseline_client_cpu_time: None,
@@ -153,7 +154,7 @@ struct RealRunner<'a> {
     stop: &'a AtomicBool,
     responses: Receiver<Vec<Response>>,
     nodes: NodeSet,
-    has_leader: bool,
+    protocol: Protocol,
     /// How long a client waits before it retries on another node, if its target is down.
     retry_delay: Time,
     started_at: Instant,
@@ -289,6 +290,10 @@ impl Runner for RealRunner<'_> {
         self.stop
     }
 
+    fn protocol(&self) -> Protocol {
+        self.protocol
+    }
+
     fn now(&self) -> Time {
         self.started_at.elapsed().as_nanos() as Time
     }
@@ -334,7 +339,7 @@ impl Runner for RealRunner<'_> {
     }
 
     fn request_leadership_transfer(&mut self, node: NodeId) -> bool {
-        let needs_transfer = self.has_leader && self.find_leader() != Some(node);
+        let needs_transfer = self.protocol.has_leader() && self.find_leader() != Some(node);
         if needs_transfer {
             let _ = self.cluster.make_leader(node); // on failure, the next call tries again
         }

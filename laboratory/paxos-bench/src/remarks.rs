@@ -135,7 +135,7 @@ impl Results {
             remark_if(applies, sentence, details);
         }
         remark_if(
-            point.lacks_trials,
+            self.lacks_trials(point),
             "Warnings may be missing, because the trial runs with other settings were interrupted (run the command \
              again)",
             String::new(),

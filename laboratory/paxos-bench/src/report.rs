@@ -76,7 +76,17 @@ pub fn report(experiments: &[Experiment], facts: Vec<(String, String)>, validity
     };
 
     let mut sections = Vec::from_iter(summary(experiments));
-    sections.extend(experiments.iter().map(Experiment::section));
+    let machine_problems: Vec<_> =
+        validity.iter().filter(|condition| !condition.held && condition.is_about_real_nodes()).cloned().collect();
+    for experiment in experiments {
+        let mut section = experiment.section();
+        if experiment.results.backend.is_real() && !machine_problems.is_empty() {
+            section
+                .tables
+                .push(claims_table("Warning: these results from real nodes may be distorted", &machine_problems));
+        }
+        sections.push(section);
+    }
     sections.extend([validity_section, measurements_section]);
 
     let lead = opening_paragraphs(experiments, validity);

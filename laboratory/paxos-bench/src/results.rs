@@ -15,7 +15,10 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Arrivals, Backend, Cell, Estimate, Fault, Metric, Run, Statistic, change::key_of, statistics::estimate};
+use crate::{
+    Arrivals, Backend, Cell, Estimate, Fault, Metric, Run, Statistic, change::key_of, memory::max_parallel_runs,
+    statistics::estimate,
+};
 
 /// A point of a scenario, together with its runs.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -39,6 +42,9 @@ pub struct Measured {
     /// this, because real nodes and early versions have no trials.
     #[serde(default)]
     pub(crate) lacks_trials: bool,
+    /// The seeds that the latest command requested for this point. `None` in results from version 0.11.0 and earlier.
+    #[serde(default)]
+    pub(crate) requested_seeds: Option<Range<u64>>,
 }
 
 /// The reason why a point has no results or too few runs.
@@ -63,7 +69,7 @@ impl Measured {
     }
 
     /// Returns whether the point can run and doesn't yet have a run with this seed.
-    fn needs_run(&self, seed: u64) -> bool {
+    pub(crate) fn needs_run(&self, seed: u64) -> bool {
         self.missing.is_none() && self.runs.iter().all(|run| run.seed != seed)
     }
 
@@ -138,8 +144,8 @@ pub struct Results {
     pub options: String,
     /// All points, in the scenario's order.
     pub points: Vec<Measured>,
-    /// Whether the latest measurement was stopped before it had made all its runs. Counting runs wouldn't tell, because
-    /// several commands can add different numbers of runs to one report.
+    /// Whether runs were missing when the results were saved. Only version 0.11.0 and earlier rely on this flag. Use
+    /// [`lacks_runs`](Self::lacks_runs) instead.
     #[serde(default)]
     pub(crate) is_incomplete: bool,
 }
@@ -151,7 +157,15 @@ impl Results {
             let backend_check = backend.can(&cell).map_err(Missing::Impossible);
             let cell = Cell { setting: backend.adapt(cell.setting), ..cell };
             let missing = backend_check.and_then(|()| cell.setting.check_window().map_err(Missing::Failed)).err();
-            Measured { cell, missing, runs: Vec::new(), gains: None, choices: Vec::new(), lacks_trials: false }
+            Measured {
+                cell,
+                missing,
+                runs: Vec::new(),
+                gains: None,
+                choices: Vec::new(),
+                lacks_trials: false,
+                requested_seeds: Some(0..seeds),
+            }
         };
 
         let points = cells.into_iter().map(new_point).collect();
@@ -168,7 +182,9 @@ impl Results {
     /// A `--quick` simulation of rising request rates, without overrides, instead measures one rate after another. It
     /// removes the points that follow a curve's first overloaded point, because they only build longer queues.
     pub fn measure(&mut self, seeds: Range<u64>, stop: &AtomicBool, progress: &(dyn Fn() + Sync)) {
-        self.is_incomplete = false;
+        for point in &mut self.points {
+            point.requested_seeds = Some(seeds.clone());
+        }
 
         if self.stops_at_overload() {
             for (rate, _) in self.places() {
@@ -191,25 +207,33 @@ impl Results {
     /// Gives more runs to the points of a `--quick` simulation in which a leader crashes or all links lose messages,
     /// unless the user chose the number of runs. A few such runs would rank the protocols by chance.
     pub fn repeat_noisy_points(&mut self, first_seed: u64, stop: &AtomicBool) {
+        self.request_noisy_runs(first_seed);
+        let last_seed = self.points.iter().filter_map(|point| Some(point.requested_seeds.as_ref()?.end)).max();
+        self.run_cells(&|_| true, first_seed..last_seed.unwrap_or(first_seed), stop, &|| {});
+    }
+
+    /// Adds the runs for [`repeat_noisy_points`](Self::repeat_noisy_points) to the requested ones.
+    pub(crate) fn request_noisy_runs(&mut self, first_seed: u64) {
         if !self.is_quick_simulation() || self.has_option("--runs") {
             return;
         }
 
-        // The summary ranks the thrifty variants only if the user has selected them.
-        let has_selected_protocols = !self.whole;
-        let is_ranked = |cell: &Cell| has_selected_protocols || !cell.contender.is_thrifty();
-        let has_failover = |cell: &Cell| {
-            cell.contender.protocol.has_leader()
-                && cell.setting.faults.iter().any(|(_, fault)| *fault == Fault::CrashLeader)
-        };
-        let has_loss = |cell: &Cell| cell.setting.links.iter().any(|flaw| flaw.link.is_none() && flaw.loss() > 0.0);
+        for Measured { cell, requested_seeds, .. } in &mut self.points {
+            // The summary ranks the thrifty variants only if the user has selected them.
+            let is_ranked = !self.whole || !cell.contender.is_thrifty();
+            let has_failover = cell.contender.protocol.has_leader()
+                && cell.setting.faults.iter().any(|(_, fault)| *fault == Fault::CrashLeader);
+            let has_loss = cell.setting.links.iter().any(|flaw| flaw.link.is_none() && flaw.loss() > 0.0);
 
-        let seeds = |count| first_seed..first_seed + count;
-        self.run_cells(&|cell| is_ranked(cell) && has_failover(cell), seeds(MIN_FAILOVER_RUNS), stop, &|| {});
-        self.run_cells(&|cell| is_ranked(cell) && has_loss(cell), seeds(MIN_LOSSY_RUNS), stop, &|| {});
+            if is_ranked && (has_failover || has_loss) {
+                let run_count = if has_failover { MIN_FAILOVER_RUNS } else { MIN_LOSSY_RUNS };
+                let end = requested_seeds.as_ref().map_or(0, |seeds| seeds.end).max(first_seed + run_count);
+                *requested_seeds = Some(first_seed..end);
+            }
+        }
     }
 
-    /// Makes the missing runs of the selected cells.
+    /// Makes those of the selected cells' requested runs that are missing and have one of these `seeds`.
     fn run_cells(
         &mut self,
         is_selected: &dyn Fn(&Cell) -> bool,
@@ -221,7 +245,7 @@ impl Results {
         let points: Vec<_> = self.points.iter_mut().filter(|point| is_selected(&point.cell)).map(Mutex::new).collect();
         let backend = &self.backend;
         let jobs: Vec<(usize, u64)> =
-            seeds.clone().flat_map(|seed| (0..points.len()).map(move |index| (index, seed))).collect();
+            seeds.flat_map(|seed| (0..points.len()).map(move |index| (index, seed))).collect();
         let next_job = AtomicUsize::new(0);
 
         let worker = || {
@@ -230,7 +254,8 @@ impl Results {
                 // Copy the cell so that the lock isn't held during the run.
                 let cell = {
                     let point = lock_point();
-                    point.needs_run(seed).then(|| point.cell.clone())
+                    let is_requested = point.requested_seeds.as_ref().is_some_and(|seeds| seeds.contains(&seed));
+                    (is_requested && point.needs_run(seed)).then(|| point.cell.clone())
                 };
                 match cell.map(|cell| backend.run_until_stopped(&cell, seed, stop)) {
                     Some(Ok(run)) => lock_point().runs.push(run),
@@ -250,18 +275,17 @@ impl Results {
 
         for point in self.points.iter_mut().filter(|point| is_selected(&point.cell)) {
             point.runs.sort_by_key(|run| run.seed);
-            self.is_incomplete |= seeds.clone().any(|seed| point.needs_run(seed));
         }
     }
 
-    /// Returns how many runs may be in progress at once. A run with large values holds hundreds of megabytes, so
-    /// `--quick` makes those one at a time.
+    /// Returns how many runs may be in progress at once.
     fn thread_count(&self) -> usize {
-        let has_large_values = self.points.iter().any(|point| point.cell.setting.workload.payload >= LARGE_VALUE_BYTES);
-        if self.backend.is_real() || self.is_quick_simulation() && has_large_values {
+        if self.backend.is_real() {
             return 1;
         }
-        thread::available_parallelism().map_or(1, usize::from)
+
+        let core_count = thread::available_parallelism().map_or(1, usize::from);
+        core_count.min(max_parallel_runs(self.points.iter().map(|point| &point.cell)))
     }
 
     fn stops_at_overload(&self) -> bool {
@@ -363,4 +387,3 @@ pub(crate) fn build_id() -> String {
 
 const MIN_FAILOVER_RUNS: u64 = 40;
 const MIN_LOSSY_RUNS: u64 = 5;
-const LARGE_VALUE_BYTES: usize = 64 << 10;

@@ -21,6 +21,7 @@ use std::{
     time::Duration,
 };
 
+use paxos_catalogue::Protocol;
 use paxos_judge::Call;
 use paxos_kv::{Ask, Status};
 use paxos_process::{NodeId, NodeSet};
@@ -45,6 +46,9 @@ pub(crate) enum StepEvent {
 pub(crate) trait Runner {
     /// Returns the flag that interrupts the run.
     fn stop_flag(&self) -> &AtomicBool;
+
+    /// Returns the protocol that the nodes run.
+    fn protocol(&self) -> Protocol;
 
     /// Returns the time since the start of the run.
     fn now(&self) -> Time;
@@ -208,7 +212,7 @@ fn measure_workload<R: Runner>(runner: &mut R, setting: &Setting, outcome: &mut 
         runner.run_until(1_000 * capped_client_timeout(setting), Clients::is_idle)?;
         runner.now() + 1 // the end is exclusive, and the last response must count
     } else {
-        runner.run_for(setting.warm_up + setting.length)?;
+        run_while_memory_suffices(runner, setting)?;
         runner.now()
     };
 
@@ -217,6 +221,22 @@ fn measure_workload<R: Runner>(runner: &mut R, setting: &Setting, outcome: &mut 
     outcome.measured = (from, until.max(from + 1));
     if setting.is_counted() {
         runner.run_for(20 * setting.network.longest())?; // deliver the messages that no client is waiting for
+    }
+    Ok(())
+}
+
+/// Runs the workload for the warm-up and the measurement. A cluster can be much faster than the estimate that allowed
+/// the run, so this stops with an error if the throughput so far would fill the memory before the end.
+fn run_while_memory_suffices<R: Runner>(runner: &mut R, setting: &Setting) -> Result<(), String> {
+    let start = runner.now();
+    let duration = setting.warm_up + setting.length;
+
+    let mut remaining = duration;
+    while runner.run_until(remaining, Clients::is_memory_check_due)? {
+        let elapsed = (runner.now() - start).clamp(1, duration);
+        let operations_so_far = runner.clients().start_memory_check() as f64;
+        setting.check_memory(runner.protocol(), operations_so_far * duration as f64 / elapsed as f64)?;
+        remaining = duration - elapsed;
     }
     Ok(())
 }

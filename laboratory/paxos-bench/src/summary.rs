@@ -77,7 +77,7 @@ impl Row {
     fn new(situation: &'static Situation, experiments: &[Experiment]) -> Option<Self> {
         let Experiment { results, .. } =
             experiments.iter().find(|experiment| experiment.scenario.name == situation.scenario)?;
-        if results.is_incomplete || results.backend.is_real() || !results.overrides().is_empty() {
+        if results.lacks_runs() || results.backend.is_real() || !results.overrides().is_empty() {
             return None;
         }
 

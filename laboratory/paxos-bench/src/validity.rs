@@ -1,33 +1,16 @@
 //! Checks whether a report's results can be relied on, and writes the opening paragraphs that say so.
 
-use crate::{Claim, Did, Experiment, Measured, Pulse, Results, SECOND, Scenario, numbers::group_digits};
+use crate::{
+    Claim, Did, Experiment, Measured, Pulse, Results, SECOND, Scenario,
+    numbers::group_digits,
+    status::{RUNS_COMPLETED, completion},
+};
 
 /// Checks the conditions that must hold for the results to be valid. `before` and `after` are samples of the machine's
 /// speed from before and after the runs. Include the scenarios that haven't started, so that they count as missing.
 pub fn validity(experiments: &[Experiment], before: &Pulse, after: &Pulse) -> Vec<Claim> {
-    let point_count = all_points(experiments).count();
     let void_count = all_points(experiments).filter(|point| has_failed(point)).count();
     let passed_count = all_points(experiments).filter(|point| point.holds()).count();
-    let missing_trials = all_points(experiments).filter(|point| point.lacks_trials).count();
-    let count_missing_runs = |Experiment { results, .. }: &Experiment| {
-        let runnable_points = results.points.iter().filter(|point| point.holds() || point.is_unmeasured());
-        runnable_points.filter(|point| (point.runs.len() as u64) < results.seeds).count()
-    };
-    let missing_runs: usize = experiments.iter().map(count_missing_runs).sum();
-
-    let trials_note = if missing_trials == 0 {
-        String::new()
-    } else {
-        format!("; points with missing trial runs: {missing_trials} of {point_count}")
-    };
-    let unfinished =
-        experiments.iter().filter(|experiment| experiment.results.is_incomplete || count_missing_runs(experiment) > 0);
-    let unfinished: Vec<_> = unfinished.map(|experiment| &*experiment.scenario.name).collect();
-    let scenarios_note = if unfinished.is_empty() {
-        String::new()
-    } else {
-        format!("; unfinished scenarios: {}", unfinished.join(", "))
-    };
 
     let mut claims = vec![
         Claim::new(
@@ -35,11 +18,7 @@ pub fn validity(experiments: &[Experiment], before: &Pulse, after: &Pulse) -> Ve
             void_count == 0,
             format!("points that passed: {passed_count} of the {} that ran", passed_count + void_count),
         ),
-        Claim::new(
-            RUNS_COMPLETED,
-            unfinished.is_empty() && missing_trials == 0,
-            format!("points with missing runs: {missing_runs} of {point_count}{trials_note}{scenarios_note}"),
-        ),
+        completion(experiments),
     ];
 
     // The state of the machine matters only for runs on real nodes.
@@ -57,14 +36,18 @@ pub fn validity(experiments: &[Experiment], before: &Pulse, after: &Pulse) -> Ve
         claims.extend([
             Claim::new(MACHINE_WAS_IDLE, before.load.is_some_and(|load| load < 0.5), load),
             Claim::new(SPEED_WAS_STEADY, drift < 1.2, format!("the largest change was by a factor of {drift:.2}")),
-            Claim::new(
-                "The clients used less than half a CPU core, so they weren't the bottleneck",
-                max_client_cpu < 50.0,
-                format!("at most {max_client_cpu:.0}% of a core"),
-            ),
+            Claim::new(CLIENTS_KEPT_UP, max_client_cpu < 50.0, format!("at most {max_client_cpu:.0}% of a core")),
         ]);
     }
     claims
+}
+
+impl Claim {
+    /// Whether this is a validity condition that says nothing about simulated results.
+    #[doc(hidden)]
+    pub fn is_about_real_nodes(&self) -> bool {
+        [MACHINE_WAS_IDLE, SPEED_WAS_STEADY, CLIENTS_KEPT_UP].contains(&self.says.as_str())
+    }
 }
 
 fn all_points(experiments: &[Experiment]) -> impl Iterator<Item = &Measured> {
@@ -83,11 +66,12 @@ fn client_cpu_percent(point: &Measured) -> Option<f64> {
     point.runs.iter().filter_map(|run| percent(&run.did)).reduce(f64::max)
 }
 
-/// Returns the paragraphs above the summary: every failure, and then a count of what passed.
+/// Returns the paragraphs above the summary: the failures, and then a count of what passed. A condition on real nodes
+/// is reported in their own sections instead.
 pub(crate) fn opening_paragraphs(experiments: &[Experiment], conditions: &[Claim]) -> Vec<String> {
     let mut paragraphs = Vec::new();
 
-    let unmet = conditions.iter().filter(|condition| !condition.held);
+    let unmet = conditions.iter().filter(|condition| !condition.held && !condition.is_about_real_nodes());
     let unmet: Vec<_> =
         unmet.map(|condition| format!("{} ({}).", describe_unmet(&condition.says), condition.found)).collect();
     if !unmet.is_empty() {
@@ -98,7 +82,7 @@ pub(crate) fn opening_paragraphs(experiments: &[Experiment], conditions: &[Claim
         if let Some(point) = results.points.iter().find(|point| has_failed(point)) {
             paragraphs.push(format!("Warning: In {name}, {} is {}.", results.row_name(point), point.why_in_short()));
         }
-        if results.is_incomplete || results.points.iter().any(|point| point.lacks_trials) {
+        if results.is_unfinished() {
             paragraphs.push(format!("Warning: The {name} scenario was interrupted. Repeat its command to finish it."));
         }
         for claim in shown.claims.iter().filter(|claim| !claim.held) {
@@ -122,8 +106,6 @@ fn describe_unmet(condition: &str) -> String {
     match condition {
         CHECKS_PASSED => "Some runs failed their checks".into(),
         RUNS_COMPLETED => "This report is incomplete".into(),
-        MACHINE_WAS_IDLE => "The machine may have been busy, which affects only real nodes".into(),
-        SPEED_WAS_STEADY => "The machine's speed varied, which affects only real nodes".into(),
         _ => format!("Condition not met: {condition}"),
     }
 }
@@ -147,6 +129,6 @@ fn validity_summary(experiments: &[Experiment]) -> String {
 }
 
 const CHECKS_PASSED: &str = "All checks passed in every run";
-const RUNS_COMPLETED: &str = "All requested runs were completed";
 const MACHINE_WAS_IDLE: &str = "The machine was idle before the runs";
 const SPEED_WAS_STEADY: &str = "The machine's speed changed by less than 20% during the runs";
+const CLIENTS_KEPT_UP: &str = "The clients used less than half a CPU core, so they weren't the bottleneck";

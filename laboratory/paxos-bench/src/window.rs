@@ -10,7 +10,7 @@ use std::time::Duration;
 use paxos_catalogue::Protocol;
 use paxos_kv::MAX_SESSIONS;
 
-use crate::{Arrivals, Fault, Flaw, MILLISECOND, Reads, Run, SECOND, Setting, Time, Timing, mean_of};
+use crate::{Arrivals, Costs, Fault, Flaw, MILLISECOND, Reads, Run, SECOND, Setting, Time, Timing, mean_of};
 
 /// Which times the user has set explicitly. An explicit warm-up or length is never adjusted, and explicit faults move
 /// only if the warm-up does.
@@ -111,7 +111,89 @@ impl Setting {
 
         let min_length = adjusted.min_length(length_in_latencies, latency_with_retries);
         let length = (original.length * stretch).max(round_up(min_length));
-        if explicit.length { adjusted } else { Self { length, ..adjusted } }
+        let scaled = if explicit.length { adjusted } else { Self { length, ..adjusted } };
+        scaled.shortened_for_large_values(explicit)
+    }
+
+    /// Shortens a run that would write more than [`SUFFICIENT_BYTES`], because every byte costs CPU time. A run with
+    /// faults or message loss keeps the time that it needs for them.
+    fn shortened_for_large_values(self, explicit: ExplicitSettings) -> Self {
+        let Some(protocol) = explicit.protocol.filter(|_| self.can_be_shortened()) else { return self };
+
+        let min_operations = if self.is_open_loop() {
+            2.0 * MIN_OPERATIONS_FOR_P99 as f64
+        } else {
+            (2 * MIN_LENGTH_IN_LATENCIES) as f64 * self.workload.clients as f64
+        };
+        let operations = (SUFFICIENT_BYTES / self.workload.payload.max(1) as f64).max(min_operations);
+        let time_for_operations = (operations * self.operation_interval(protocol)).min(MAX_ESTIMATE as f64) as Time;
+        let max_length = round_up(time_for_operations.max(2 * MIN_LENGTH_IN_LATENCIES * self.latency_without_values()));
+        if max_length >= self.length {
+            return self;
+        }
+
+        let warm_up = if explicit.warm_up { self.warm_up } else { self.warm_up.min(round_up(max_length / 5)) };
+        let length = if explicit.length { self.length } else { max_length };
+        Self { warm_up, length, ..self }
+    }
+
+    /// Shortens a trial run that would write more than [`SUFFICIENT_BYTES`], to about a third. A row can have several
+    /// trials, and each only has to reveal a large change.
+    pub(crate) fn shorten_trial_with_large_values(&mut self, protocol: Protocol) {
+        let bytes = self.estimated_operations(protocol) * self.workload.payload as f64;
+        if self.can_be_shortened() && bytes > SUFFICIENT_BYTES {
+            self.warm_up /= 2;
+            self.length /= 3;
+        }
+    }
+
+    fn can_be_shortened(&self) -> bool {
+        self.faults.is_empty() && self.flaws().all(|flaw| flaw.loss() == 0.0) && !self.is_counted()
+    }
+
+    /// Estimates how many operations a run of `protocol` contains, including its warm-up.
+    pub(crate) fn estimated_operations(&self, protocol: Protocol) -> f64 {
+        match self.workload.arrivals {
+            Arrivals::Counted(operations) => operations as f64,
+            _ => (self.warm_up + self.length) as f64 / self.operation_interval(protocol),
+        }
+    }
+
+    /// Estimates the time from one response to the next, in nanoseconds. It is determined by the rate, by the clients'
+    /// latency, or by the busiest node.
+    fn operation_interval(&self, protocol: Protocol) -> f64 {
+        let clients = self.workload.clients as f64;
+        let interval_of_clients = match self.workload.arrivals {
+            Arrivals::Poisson(rate) | Arrivals::Constant(rate) => (SECOND as f64 / rate).max(self.costs.step as f64),
+            _ => (self.latency_without_values() * self.retry_factor(protocol)) as f64 / clients,
+        };
+        interval_of_clients.max(self.transfer_time(protocol)).max(1.0)
+    }
+
+    /// Estimates how long the busiest node takes to send the copies of one value, in nanoseconds.
+    pub(crate) fn transfer_time(&self, protocol: Protocol) -> f64 {
+        // How often a value is sent for each peer, if there is one proposer and if every node proposes. Our Basic and
+        // Fast Paxos repeat the value in votes and announcements, and a CASPaxos promise contains the old value.
+        let (with_one_proposer, with_all_proposing) = match protocol {
+            Protocol::Basic => (2.0, 4.0),
+            Protocol::Fast => (2.5, 7.0),
+            Protocol::Cas => (1.0, 2.5),
+            _ => (1.0, 1.25),
+        };
+        let node_count = self.nodes.len() as f64;
+        let has_one_proposer = protocol.has_leader() || self.workload.ask.is_some();
+        let copies_per_peer = if has_one_proposer { with_one_proposer } else { with_all_proposing / node_count };
+
+        let Costs { wire, kilobyte, written, .. } = self.costs;
+        let kilobytes = self.workload.payload as f64 / 1_000.0;
+        kilobytes * copies_per_peer * (node_count - 1.0).max(1.0) * wire.max(kilobyte).max(written) as f64
+    }
+
+    /// Returns the [estimated latency](Self::estimated_latency) that the operations would have with empty values.
+    fn latency_without_values(&self) -> Time {
+        let mut without_values = self.clone();
+        without_values.workload.payload = 0;
+        without_values.estimated_latency()
     }
 
     /// Returns the shortest measurement that suits the load, the faults and the message loss.
@@ -401,6 +483,8 @@ const MIN_LENGTH_IN_LATENCIES: u64 = 10;
 pub(crate) const MIN_OPERATIONS_FOR_P99: u64 = 500;
 /// A long delay extends an open loop only until it contains this many operations. A closed loop aims for twice as many.
 const SUFFICIENT_OPERATIONS: f64 = 5_000.0;
+/// With large values, a measurement ends once it has written about this many bytes and has enough operations.
+const SUFFICIENT_BYTES: f64 = 100e6;
 /// A slow node or link extends a run at most to the time that this many operations would take without it. Message loss
 /// may extend it to four times that.
 const MAX_OPERATIONS: f64 = 50_000.0;

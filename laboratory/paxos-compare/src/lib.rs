@@ -20,7 +20,7 @@ use serde_json::json;
 
 use planning::{Plan, plan};
 use reports::{Baseline, ReportDirectory};
-use summary::{exit_code, print_findings, print_status, to_json};
+use summary::{exit_code, print_findings, print_new_machine_problems, print_status, to_json};
 
 /// Runs the `bench` command and returns its exit code.
 ///
@@ -163,7 +163,7 @@ fn run_scenarios(flags: &Run) -> anyhow::Result<ExitCode> {
         let stopped = was_interrupted || save_result.is_err();
         say(json!({ "report": report_path, "valid": conditions, "scenarios": scenarios, "stopped": stopped }));
     } else if save_result.is_ok() {
-        for condition in conditions.iter().filter(|condition| !condition.held) {
+        for condition in conditions.iter().filter(|condition| !condition.held && !condition.is_about_real_nodes()) {
             say(format_args!("Condition not met: {}: {}", condition.says, condition.found));
         }
         if let Some(section) = paxos_bench::report(&experiments, Vec::new(), &conditions).summary() {
@@ -231,7 +231,12 @@ fn measure_scenarios(
             && save_result.is_ok()
         {
             match directory.write_report(&experiments, remaining.as_slice()) {
-                Ok(latest) => conditions = latest,
+                Ok(latest) => {
+                    if !options.json {
+                        print_new_machine_problems(&conditions, &latest);
+                    }
+                    conditions = latest;
+                }
                 Err(error) => save_result = Err(error),
             }
         }

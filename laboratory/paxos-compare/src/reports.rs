@@ -3,7 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
-use paxos_bench::{Archive, Claim, Difference, Experiment, Measured, Pulse, Shown, changes, report, validity};
+use paxos_bench::{
+    Archive, Claim, Difference, Experiment, Measured, Pulse, Shown, changes, completion, report, validity,
+};
 use paxos_quick::output::{on_stderr, say};
 use serde_json::{Value, json};
 
@@ -57,7 +59,18 @@ impl ReportDirectory {
         }
 
         let conditions = validity(&requested, &self.speed_before, &speed_after);
-        let mut report = report(&saved_experiments, paxos_bench::facts_of(paxos_quick::version::commit()), &conditions);
+
+        // The report also shows the results of earlier commands, so it is complete only if those are too.
+        let mut everything = saved_experiments.clone();
+        everything.retain(|saved| remaining.iter().all(|(scenario, _)| scenario.name != saved.scenario.name));
+        everything.extend(requested.split_off(current.len()));
+        let overall = completion(&everything);
+        let for_report =
+            |condition: &Claim| if condition.says == overall.says { overall.clone() } else { condition.clone() };
+        let report_conditions: Vec<_> = conditions.iter().map(for_report).collect();
+
+        let facts = paxos_bench::facts_of(paxos_quick::version::commit());
+        let mut report = report(&saved_experiments, facts, &report_conditions);
 
         let is_earlier =
             |experiment: &&Experiment| current.iter().all(|latest| latest.scenario.name != experiment.scenario.name);
@@ -65,8 +78,8 @@ impl ReportDirectory {
             saved_experiments.iter().filter(is_earlier).map(|experiment| experiment.scenario.name.as_str()).collect();
         if !earlier_scenarios.is_empty() {
             report.lead.push(format!(
-                "The validity conditions below don't cover these scenarios, which were measured by earlier \
-                 commands: {}.",
+                "Apart from the one on missing runs, the validity conditions below don't cover these scenarios, which \
+                 were measured by earlier commands: {}.",
                 earlier_scenarios.join(", ")
             ));
         }

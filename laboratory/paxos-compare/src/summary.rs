@@ -52,6 +52,17 @@ pub(super) fn print_status(Experiment { scenario, results, shown }: &Experiment)
     }
 }
 
+/// Prints the conditions on real nodes that have failed since the `earlier` check. They then appear below the scenario
+/// that they affect, instead of above the summary of the simulations.
+pub(super) fn print_new_machine_problems(earlier: &[Claim], latest: &[Claim]) {
+    let is_known = |condition: &Claim| earlier.iter().any(|old| old.says == condition.says && !old.held);
+    for condition in latest.iter().filter(|condition| !condition.held && condition.is_about_real_nodes()) {
+        if !is_known(condition) {
+            say(format!("  Condition not met, for real nodes only: {}: {}", condition.says, condition.found));
+        }
+    }
+}
+
 /// Returns the command's exit code.
 ///
 /// Success requires that at least one point has valid runs, that no point is void (failed a check or has no usable

@@ -104,7 +104,7 @@ impl Processes {
 
         let config = cluster.config.clone();
         // The processes are stopped when this call returns, before their directory is removed.
-        run_on_cluster(Box::new(cluster), &config, self.storage(), contender.protocol.has_leader(), setting, seed, stop)
+        run_on_cluster(Box::new(cluster), &config, self.storage(), contender.protocol, setting, seed, stop)
     }
 }
 

@@ -45,15 +45,7 @@ pub(crate) fn run_on_threads<P: StoreNode>(
     let cluster =
         ThreadCluster { make_process, setting, seed, client_config: &client_config, members: nodes.collect() };
 
-    run_on_cluster(
-        Box::new(cluster),
-        &client_config,
-        Storage::Memory,
-        contender.protocol.has_leader(),
-        setting,
-        seed,
-        stop,
-    )
+    run_on_cluster(Box::new(cluster), &client_config, Storage::Memory, contender.protocol, setting, seed, stop)
 }
 
 /// A cluster whose nodes run as threads in this process.

@@ -21,7 +21,7 @@ const TOLERANCE: f64 = 1.5;
 /// is missing, or the system doesn't report the CPU time of processes.
 pub(super) fn calibrate(results: &Results) -> Option<Machine> {
     // Calibrating and predicting take several seconds, which a user who has just pressed Ctrl-C shouldn't wait for.
-    if results.is_incomplete || results.points.iter().any(Measured::is_unmeasured) {
+    if results.lacks_runs() {
         return None;
     }
 

@@ -1,10 +1,11 @@
 //! Describes a benchmark's [`Setting`] to the simulation engine, by implementing its [`System`] trait.
 
-use std::{any::Any, ops::RangeInclusive, time::Duration};
+use std::{any::Any, hash::BuildHasher as _, ops::RangeInclusive, time::Duration};
 
+use foldhash::quality::FixedState;
 use paxos_catalogue::StoreNode;
-use paxos_kv::Output;
-use paxos_messages::Timed as _;
+use paxos_kv::{Batch, Output};
+use paxos_messages::{Bytes, Timed as _, multi::Entry};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
 use paxos_sim::{
@@ -15,6 +16,7 @@ use paxos_sim::{
 use super::monitor::Monitor;
 use crate::{
     Setting,
+    memory::MAX_KEPT_VALUE_BYTES,
     node_common::{framed_size, node_timeouts},
     own::TimerLengthFn,
     steps::RUNNER_TOKEN,
@@ -118,5 +120,20 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> System for Cluster<'_, M> {
     /// Only `Validity` needs them, and it doesn't apply to a store that proposes batches.
     fn keeps_requested_values(&self) -> bool {
         false
+    }
+
+    fn abbreviation(&self) -> Option<fn(&mut Entry<Batch>)> {
+        (self.setting.workload.payload > MAX_KEPT_VALUE_BYTES).then_some(replace_with_hash)
+    }
+}
+
+/// Replaces a large batch with its 64-bit hash, which is enough to tell whether two nodes voted for the same batch.
+fn replace_with_hash(entry: &mut Entry<Batch>) {
+    if let Entry::Command(batch) = entry
+        && batch.len() > MAX_KEPT_VALUE_BYTES
+        && batch.change().is_none()
+    {
+        let hash = FixedState::default().hash_one(&*batch);
+        *batch = Bytes::from(&hash.to_le_bytes()).into();
     }
 }

@@ -252,6 +252,10 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Runner for Simulation<'_, P, M> {
         self.stop
     }
 
+    fn protocol(&self) -> Protocol {
+        self.contender.protocol
+    }
+
     fn now(&self) -> Time {
         self.engine.now()
     }

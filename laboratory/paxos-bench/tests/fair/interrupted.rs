@@ -187,7 +187,7 @@ fn results_from_a_version_without_trials_do_not_count_as_interrupted() {
     let file = directory.path().join("results/custom.json");
     let mut old_format: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
     old_format.as_object_mut().unwrap().remove("is_incomplete").unwrap();
-    for field in ["gains", "lacks_trials"] {
+    for field in ["gains", "lacks_trials", "requested_seeds"] {
         old_format["points"][0].as_object_mut().unwrap().remove(field).unwrap();
     }
     fs::write(&file, old_format.to_string()).unwrap();

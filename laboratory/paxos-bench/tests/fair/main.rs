@@ -10,8 +10,10 @@ mod derived_times;
 mod figures;
 mod ignored;
 mod interrupted;
+mod memory;
 mod presentation;
 mod scenarios;
+mod status;
 
 use std::sync::atomic::AtomicBool;
 

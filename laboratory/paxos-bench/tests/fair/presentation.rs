@@ -3,6 +3,7 @@
 use std::sync::atomic::AtomicBool;
 
 use paxos_bench::{Backend, Cell, Effort, Experiment, Pulse, Question, Results, report, scenario, validity};
+use paxos_plot::Section;
 
 use crate::{FROM_DUE_TIME, PARTIAL_SCENARIO, run_with_trials, scenario_points};
 
