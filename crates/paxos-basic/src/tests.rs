@@ -80,3 +80,26 @@ fn one_log_restores_all_roles() {
         "the promise is part of the vote"
     );
 }
+
+#[test]
+fn a_client_outside_the_quorums_stops_once_it_has_learned_the_value() {
+    let id = NodeId(10);
+    let ballot = Ballot { round: 1, node: id };
+    let mut client = Replica::new(id, Quorums::majority(NodeSet::first(3)).unwrap());
+    client.step(Event::Request(Request::Propose('a')), &mut Effects::new());
+
+    receive(&mut client, 1, Message::Promise { ballot, accepted: None });
+    let out = receive(&mut client, 2, Message::Promise { ballot, accepted: None });
+    assert_eq!(out.sends[0].message, Message::Accept { ballot, value: 'a' });
+    assert_eq!(out.sends[0].to, NodeSet::first(3));
+
+    receive(&mut client, 1, Message::Accepted { ballot, value: 'a' });
+    let out = receive(&mut client, 2, Message::Accepted { ballot, value: 'a' });
+    assert_eq!(out.outputs, [Output::Learned('a')]);
+    assert_eq!(out.timers, [TimerOp::Cancel(Timer::Retry)]);
+
+    // A timeout that was already on its way doesn't open another ballot.
+    let mut out = Effects::new();
+    client.step(Event::Timeout(Timer::Retry), &mut out);
+    assert!(out.is_empty());
+}

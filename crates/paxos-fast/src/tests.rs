@@ -145,3 +145,22 @@ fn replaying_the_log_or_a_checkpoint_restores_all_roles() {
         assert_eq!(restored.checkpoint(), original.checkpoint());
     }
 }
+
+#[test]
+fn a_client_outside_the_quorums_stops_once_it_has_learned_the_value() {
+    let mut client = new_replica(10);
+    client.step(Event::Request(Request::Propose('a')), &mut Effects::new());
+
+    let mut out = Effects::new();
+    for from in NodeSet::first(3) {
+        let message = Message::Accepted { ballot: Ballot::FAST, value: 'a' };
+        client.step(Event::Receive { from, message }, &mut out);
+    }
+    assert_eq!(out.outputs, [Output::Learned('a')]);
+    assert_eq!(out.timers.last(), Some(&TimerOp::Cancel(Timer::Retry)));
+
+    // A timeout that was already on its way doesn't open a ballot.
+    let mut out = Effects::new();
+    client.step(Event::Timeout(Timer::Retry), &mut out);
+    assert!(out.is_empty());
+}
