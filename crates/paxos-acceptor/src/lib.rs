@@ -68,6 +68,12 @@
 //! have chosen a value, and you replace node 3 with node 8. Nodes 2 and 8 now form a quorum that has never seen the
 //! value, so they can choose a second one. Use `paxos-multi` for membership changes.
 //!
+//! # Many clients and many decisions
+//!
+//! An acceptor can't tell two proposers apart if they share an ID, and a single-decree message doesn't identify its
+//! decision. Before you serve many clients or make many decisions, read the section with this title in [the
+//! documentation of `paxos-proposer`](../paxos_proposer/index.html#many-clients-and-many-decisions).
+//!
 //! # Messages for one decision
 //!
 //! In this table, b is a ballot, v is a value, and `promised` is the highest ballot that the acceptor has promised.

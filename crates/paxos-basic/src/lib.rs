@@ -24,6 +24,10 @@
 //! After a restart, create a new replica and call `replay` for each record on disk. This restores the replica's
 //! promises and votes, but not its knowledge of the chosen value. Use [`Request::Learn`] to find that out again.
 //!
+//! `paxos_leader::Driver` can run a replica on your own disk and network. A replica with an ID outside the quorums acts
+//! as a client: see [`Replica::new`]. Before you add clients or run several decisions side by side, read [Many clients
+//! and many decisions](paxos_proposer#many-clients-and-many-decisions).
+//!
 //! # Example
 //!
 //! This crate is the only dependency you need. Enable the `serde` feature if your driver serialises messages and

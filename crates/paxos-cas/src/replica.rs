@@ -30,6 +30,9 @@ pub struct Replica<K, C: Change, H = ()> {
 impl<K: Value, C: Change, H: Lineage<C>> Replica<K, C, H> {
     /// Creates node `id` of a cluster with the acceptors and quorums given by `quorums`. After a restart, replay the
     /// node's records before using it.
+    ///
+    /// A node whose `id` isn't among the acceptors can't act as a client, because every proposer must also be an
+    /// acceptor. It responds to a change with [`Output::Unknown`] immediately, without sending any message.
     #[must_use]
     pub const fn new(id: NodeId, quorums: Quorums) -> Self {
         Self { id, proposer: Proposer::new(id, quorums), acceptors: Acceptors::new(), recorded_members: None }

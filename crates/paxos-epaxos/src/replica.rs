@@ -60,6 +60,9 @@ pub struct Replica<C: Command> {
 impl<C: Command> Replica<C> {
     /// Creates node `id` of a cluster. Only the members of `quorums` are used, because their number determines the
     /// [EPaxos quorums](Egalitarian). After a restart, replay the node's records before passing it any event.
+    ///
+    /// `id` must be a member of `quorums`. The members ignore any other node, so it executes nothing and keeps
+    /// retransmitting its own commands, which are never committed.
     #[must_use]
     pub fn new(id: NodeId, quorums: Quorums) -> Self {
         Self {

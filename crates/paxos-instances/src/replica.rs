@@ -63,6 +63,9 @@ pub(crate) struct PendingCommand<V> {
 impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
     /// Creates node `id` of the cluster that `quorums` describes. After a restart, replay the node's records before
     /// passing it any event.
+    ///
+    /// `id` must be a member of `quorums`. The members ignore any other node, so it learns nothing and keeps retrying
+    /// its own commands, which are never chosen. It still reports `Leads` when it starts, as every node does.
     #[must_use]
     pub const fn new(id: NodeId, quorums: Quorums, options: Options) -> Self {
         Self {

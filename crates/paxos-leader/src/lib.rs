@@ -18,7 +18,7 @@
 //! These components have no durable state, so there is nothing to replay after a restart: just create new ones.
 //!
 //! A replica is a state machine that leaves all I/O to a *driver*. The [`Driver`] in this crate runs a complete replica
-//! of either protocol on your own disk and network.
+//! of either protocol on your own disk and network. It also runs single-decree nodes, such as `paxos_basic::Replica`.
 //!
 //! This crate is the only dependency you need. Enable the `serde` feature if your driver serialises messages and
 //! records, as `paxos-node` does.

@@ -81,6 +81,10 @@ impl<V: Value> Replica<V> {
     /// On a real network, use [`shipped`](Self::shipped) instead, because the replica created here retransmits large
     /// commands and its reads take longer. In return, later versions won't tune its timing, which makes it the right
     /// choice for scripts, recorded runs and small model checker searches.
+    ///
+    /// An `id` outside the members doesn't make a client. The members ignore such a node, so it learns nothing, keeps
+    /// sending `Probe` and refuses every command with `NotLeader`. To add a node to a running cluster, see
+    /// [`changeable`](Self::changeable).
     #[must_use]
     pub const fn new(id: NodeId, quorums: Quorums, options: Options) -> Self {
         Self {

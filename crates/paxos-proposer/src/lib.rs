@@ -105,6 +105,25 @@
 //! the next one will be higher. The proposer doesn't remember which value it was proposing, so the client must retry
 //! its request.
 //!
+//! # Many clients and many decisions
+//!
+//! A single-decree proposer doesn't have to be an acceptor, so a client can run its own, together with a learner. A
+//! `paxos_basic::Replica` with an ID outside the quorums is such a client.
+//!
+//! - **Every proposer needs its own ID.** A ballot consists of a round and an ID, so two live proposers that share an
+//!   ID can propose different values in the same ballot, and two values can be chosen. This takes an unlucky order of
+//!   messages, so ordinary testing won't reveal it.
+//! - **An ID whose records are lost must never propose again**, because it could reuse one of its ballots. The same
+//!   applies to a client that keeps its records only in memory and then restarts.
+//! - **There are only 64 IDs** ([`NodeId::LIMIT`](paxos_process::NodeId::LIMIT)), including those of the acceptors.
+//!   Short-lived clients should therefore send their requests to a fixed set of proposers.
+//! - **Messages don't identify their decision.** To make many decisions, such as one for each job, create separate
+//!   roles for each. Tag every request, reply and record with its decision, and pass it only to that decision's roles.
+//!   Otherwise a promise or vote for one decision can be counted for another.
+//!
+//! You don't have to write the driver yourself. `paxos_leader::Driver` runs single-decree nodes as well as logs, on
+//! your own disk and network. Use one driver for each decision, and add the tag in its `Io`.
+//!
 //! # Messages for one decision
 //!
 //! | message | direction | meaning |

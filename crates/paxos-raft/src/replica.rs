@@ -89,6 +89,10 @@ impl<V: Value> Replica<V> {
     /// An entry is committed once a phase 2 quorum has stored it. To be elected, a candidate needs votes from a phase 1
     /// quorum, and the remaining nodes must not form a phase 1 quorum. Otherwise one term could have two leaders with
     /// different logs.
+    ///
+    /// An `id` outside the members doesn't make a client. Such a node never starts an election, receives no entries and
+    /// refuses every command with `NotLeader`. To add a node to a running cluster, see
+    /// [`changeable`](Self::changeable).
     #[must_use]
     pub const fn new(id: NodeId, quorums: Quorums, options: Options) -> Self {
         Self {

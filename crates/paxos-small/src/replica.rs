@@ -82,6 +82,10 @@ impl<V: Value> Process for Replica<V> {
 
 impl<V: Value> Replica<V> {
     /// Creates a node. After a restart, replay its records before using it.
+    ///
+    /// `id` should be a member of `quorums`. Any other node receives no heartbeats, so it starts an election even if
+    /// the leader is healthy. The members don't check who is asking, so it can win and then lead without a vote of its
+    /// own.
     #[must_use]
     pub fn new(id: NodeId, quorums: Quorums) -> Self {
         let nodes = quorums.members();
