@@ -2,7 +2,7 @@
 //! it. This one manages the process's timers and event loop, and leaves the disk and the network to the user's [`Io`].
 
 use alloc::{collections::BTreeMap, vec, vec::Vec};
-use core::{mem, time::Duration};
+use core::{fmt, mem, time::Duration};
 
 use paxos_messages::{Timed, Timeouts};
 use paxos_process::{Effects, EffectsOf, Environment, Event, EventOf, NodeId, Outgoing, Process, TimerOp, turn};
@@ -23,6 +23,9 @@ pub trait Io<P: Process> {
     fn append(&mut self, record: &P::Record) -> Result<(), Self::Error>;
 
     /// Makes all appended records durable.
+    ///
+    /// [`Driver::tick`] waits for this call, so a sync blocks the thread of an async executor and delays its other
+    /// tasks. In an async program, run the driver on a thread of its own.
     ///
     /// # Errors
     ///
@@ -192,6 +195,19 @@ impl<P: Process<Timer: Timed>> Driver<P> {
             events = mem::take(&mut self.local.loopback);
         }
         Ok(())
+    }
+}
+
+impl<P: Process + fmt::Debug> fmt::Debug for Driver<P> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Driver")
+            .field("id", &self.local.id)
+            .field("process", &self.process)
+            .field("now", &self.local.now)
+            .field("deadlines", &self.local.deadlines)
+            .field("inputs", &self.inputs)
+            .field("has_failed", &self.has_failed)
+            .finish_non_exhaustive()
     }
 }
 

@@ -109,6 +109,13 @@ impl Borrow<[u8]> for Bytes {
     }
 }
 
+impl AsRef<[u8]> for Bytes {
+    #[inline]
+    fn as_ref(&self) -> &[u8] {
+        self.as_slice()
+    }
+}
+
 impl Default for Bytes {
     fn default() -> Self {
         Self(Storage::Whole(Arc::from([])))

@@ -152,6 +152,8 @@ impl fmt::Display for Refusal {
     }
 }
 
+impl core::error::Error for Refusal {}
+
 /// Parsed from `propose VALUE`, `read NUMBER`, `compact SLOT STATE`, `campaign` or `transfer NODE`.
 impl<V: FromStr<Err: fmt::Display>> FromStr for Request<V> {
     type Err = String;
