@@ -10,6 +10,9 @@
 //! paxos-acceptor = { git = "URL", rev = "COMMIT" }
 //! ```
 //!
+//! The crate is `no_std`, but it needs `alloc` and a target with pointer-sized atomics, because `paxos-messages` uses
+//! `Arc`.
+//!
 //! ```
 //! use paxos_acceptor::{
 //!     messages::{Ballot, single::{Effects, Event, Message, Record}},

@@ -53,6 +53,9 @@
 //! paxos-epaxos = { git = "URL", rev = "COMMIT" }
 //! ```
 //!
+//! The crate is `no_std`, but it needs `alloc` and a target with pointer-sized atomics, because `paxos-messages` uses
+//! `Arc`.
+//!
 //! In this example, two of three nodes append to the same key concurrently. Every node executes the two commands in the
 //! same order:
 //!

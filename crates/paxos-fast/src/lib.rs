@@ -51,6 +51,9 @@
 //! paxos-fast = { git = "URL", rev = "COMMIT" }
 //! ```
 //!
+//! The crate is `no_std`, but it needs `alloc` and a target with pointer-sized atomics, because `paxos-messages` uses
+//! `Arc`.
+//!
 //! This example runs a one-node cluster. A node's messages to itself follow the same rules as those to other nodes:
 //!
 //! ```

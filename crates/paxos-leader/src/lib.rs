@@ -28,6 +28,9 @@
 //! paxos-leader = { git = "URL", rev = "COMMIT" }
 //! ```
 //!
+//! The crate is `no_std`, but it needs `alloc` and a target with pointer-sized atomics, because `paxos-messages` uses
+//! `Arc`.
+//!
 //! ```
 //! use paxos_leader::{
 //!     Detector,

@@ -10,6 +10,9 @@
 //! paxos-learner = { git = "URL", rev = "COMMIT" }
 //! ```
 //!
+//! The crate is `no_std`, but it needs `alloc` and a target with pointer-sized atomics, because `paxos-messages` uses
+//! `Arc`.
+//!
 //! ```
 //! use paxos_learner::{
 //!     messages::{Ballot, single::{Effects, Event, Message, Output}},

@@ -31,6 +31,8 @@
 //! paxos-messages = { git = "URL", rev = "COMMIT" }
 //! ```
 //!
+//! The crate is `no_std`, but it needs `alloc` and a target with pointer-sized atomics, because it uses `Arc`.
+//!
 //! ```
 //! use paxos_messages::{Ballot, Phase, process::NodeId, single::Message};
 //!

@@ -62,6 +62,9 @@
 //! paxos-multi = { git = "URL", rev = "COMMIT" }
 //! ```
 //!
+//! The crate is `no_std`, but it needs `alloc` and a target with pointer-sized atomics, because `paxos-messages` uses
+//! `Arc`.
+//!
 //! This example runs a single-node cluster that keeps its records in memory. For three nodes with files, a restart and
 //! a snapshot, see the walkthrough in the repository's `docs/src/bare-replica.md`.
 //!

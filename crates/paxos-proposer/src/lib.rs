@@ -10,6 +10,9 @@
 //! paxos-proposer = { git = "URL", rev = "COMMIT" }
 //! ```
 //!
+//! The crate is `no_std`, but it needs `alloc` and a target with pointer-sized atomics, because `paxos-messages` uses
+//! `Arc`.
+//!
 //! ```
 //! use paxos_proposer::{
 //!     messages::{Ballot, Vote, single::{Effects, Event, Message, Record, Request}},
@@ -64,7 +67,7 @@
 //! that don't have enough votes yet. Passing the `Heartbeat` timer to `step` does that too, but without knowing the
 //! votes, which makes it very slow on a lossy network.
 //!
-//! # Heartbeats
+//! # Heartbeats in Multi-Paxos
 //!
 //! None of the roles sends the `Heartbeat` *message*. **Your node must send it** at regular intervals while its
 //! proposer [`leads`](multi::Proposer::leads). Otherwise the followers don't learn that a value is chosen until the

@@ -38,7 +38,7 @@ use self::{election::Election, lead::Lead, voters::Voters};
 /// - [`new`](Self::new) creates the proposer.
 /// - [`learned`](Self::learned) tells the proposer what the learner has learned. Call it after each step.
 /// - [`retransmit_lost`](Self::retransmit_lost) repairs lost proposals. Call it at regular intervals.
-/// - [`leads`](Self::leads) tells you whether the node must send [heartbeats](crate#heartbeats).
+/// - [`leads`](Self::leads) tells you whether the node must send [heartbeats](crate#heartbeats-in-multi-paxos).
 /// - [`known_chosen`](Self::known_chosen) returns the slot up to which a new leader must fetch values.
 /// - [`is_electing`](Self::is_electing) and [`ask_again`](Self::ask_again) allow a
 ///   [long election](crate#long-elections) to finish.
@@ -146,7 +146,7 @@ impl<V: Value> Proposer<V> {
     /// that it doesn't have.
     ///
     /// This slot **doesn't advance** while the proposer leads. For the `chosen` field of a `Heartbeat`, use
-    /// `Learner::learned` instead: see [Heartbeats](crate#heartbeats).
+    /// `Learner::learned` instead: see [Heartbeats in Multi-Paxos](crate#heartbeats-in-multi-paxos).
     #[must_use]
     pub const fn known_chosen(&self) -> Slot {
         if let Stage::Leading(lead) = &self.stage { lead.chosen } else { self.chosen }

@@ -83,6 +83,9 @@
 //! paxos-raft = { git = "URL", rev = "COMMIT" }
 //! ```
 //!
+//! The crate is `no_std`, but it needs `alloc` and a target with pointer-sized atomics, because `paxos-messages` uses
+//! `Arc`.
+//!
 //! This example runs a one-node cluster that keeps its records in memory. For a walkthrough with three nodes, files, a
 //! restart and a snapshot, see `docs/src/bare-replica.md` in the repository.
 //!

@@ -20,6 +20,9 @@
 //! paxos-small = { git = "URL", rev = "COMMIT" }
 //! ```
 //!
+//! The crate is `no_std`, but it needs `alloc` and a target with pointer-sized atomics, because `paxos-messages` uses
+//! `Arc`.
+//!
 //! This example runs a single-node cluster, in which the node sends its messages to itself:
 //!
 //! ```
