@@ -20,8 +20,11 @@
 //! in a log has a number, called its [`Slot`]. In text form, `n1` is node 1, `s0` is slot 0, and `b1.2` is the ballot
 //! with round 1 that belongs to node 2.
 //!
-//! This crate contains only data types and small containers for them. The protocol's rules are implemented in
-//! `paxos-proposer`, `paxos-acceptor` and `paxos-learner`, and the binary encoding in `paxos-codec`.
+//! Besides the data types and small containers for them, this crate holds the policies that several protocols share:
+//! loss detection ([`multi::Outstanding`]), retry backoff ([`multi::Patience`]) and snapshot retention
+//! ([`multi::Snapshots`]). It also defines [`Tuning`], which includes the options of Raft, EPaxos and the key-value
+//! store. The rules of Paxos are implemented in `paxos-proposer`, `paxos-acceptor` and `paxos-learner`, and the binary
+//! encoding in `paxos-codec`.
 //!
 //! This crate is the only dependency you need. Enable the `serde` feature if your driver (the code that runs the
 //! protocol) serialises messages and records, as `paxos-node` does.
