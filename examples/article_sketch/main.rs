@@ -153,7 +153,7 @@ fn print_failures(fixes: usize) {
     let rules = Rules::with_fixes(fixes);
     match fixes.checked_sub(1) {
         Some(last_fix) => println!("After fix {fixes}, \"{}\":", Rule::ALL[last_fix].name()),
-        None => println!("The article's sketch, without any fixes:"),
+        None => println!("The sketch, without any fixes:"),
     }
 
     for scenario in Scenario::ALL {

@@ -45,7 +45,7 @@ impl Rule {
 pub(crate) struct Rules([bool; Rule::ALL.len()]);
 
 impl Rules {
-    /// Enables the first `fixes` rules: 0 gives the article's version, and 6 gives Paxos.
+    /// Enables the first `fixes` rules: 0 gives the sketch, and 6 gives Paxos.
     pub(crate) fn with_fixes(fixes: usize) -> Self {
         Self(std::array::from_fn(|position| position < fixes))
     }

@@ -1,4 +1,4 @@
-//! The process that runs on every node. With no rules enabled it is the article's sketch, and with all six it is Paxos.
+//! The process that runs on every node. With no rules enabled it is the sketch, and with all six it is Paxos.
 //!
 //! Search for `self.rules.is_enabled(`, which marks every difference between the sketch and Paxos.
 
@@ -21,14 +21,14 @@ pub(crate) struct ToyNode {
     id: NodeId,
     rules: Rules,
     quorums: Quorums,
-    /// The number of this node's latest proposal. In the article, this is the size of the `proposals` map.
+    /// The number of this node's latest proposal.
     proposed: Option<Ballot>,
     /// The election for the latest proposal. This is `None` before the first proposal, once the node is elected, and
     /// whenever the `PromiseAndRefuse` rule is disabled.
     election: Option<Election>,
     /// The last number that this node promised. Under the `PromiseAndRefuse` rule, it refuses all lower numbers.
     promised: Option<Ballot>,
-    /// This node's latest vote. In the article, this is `accepted_values`.
+    /// This node's latest vote.
     accepted: Option<Vote<char>>,
     /// The nodes that have voted for each value under each number, as far as this node knows.
     voters: BTreeMap<Vote<char>, NodeSet>,
@@ -58,8 +58,7 @@ impl ToyNode {
         }
     }
 
-    /// Starts a new proposal. In the article, each node numbers its proposals with its own counter, and `propose`
-    /// stores the value under that number and returns the number.
+    /// Starts a new proposal. In the sketch, each node numbers its proposals with its own counter.
     fn propose(&mut self, value: char, out: &mut ToyEffects) {
         let number = if self.rules.is_enabled(Rule::UniqueNumbers) {
             Ballot::above(self.proposed.max(self.promised), self.id).expect("a short run cannot use up all rounds")
@@ -77,7 +76,7 @@ impl ToyNode {
         self.persist_and_send(Record::Round(number), self.quorums.members(), message, out);
     }
 
-    /// Promises to refuse all numbers below `number`. The article has no such step, so any node can make itself the
+    /// Promises to refuse all numbers below `number`. The sketch has no such step, so any node can make itself the
     /// leader.
     fn on_prepare(&mut self, from: NodeId, number: Ballot, out: &mut ToyEffects) {
         if self.promised > Some(number) {
@@ -109,8 +108,7 @@ impl ToyNode {
         out.send(self.quorums.members(), Message::Accept { ballot: number, value });
     }
 
-    /// Votes for a value. In the article, `decide` rejects an unknown number and otherwise stores the caller's value as
-    /// accepted.
+    /// Votes for a value. The sketch accepts any value that it is sent.
     fn decide(&mut self, from: NodeId, value: char, number: Ballot, out: &mut ToyEffects) {
         if self.rules.is_enabled(Rule::PromiseAndRefuse) && self.promised > Some(number) {
             return; // refused
@@ -128,9 +126,8 @@ impl ToyNode {
         self.persist_and_send(Record::Accepted(vote), NodeSet::only(from), message, out);
     }
 
-    /// Counts a vote, and announces the value once this node considers it chosen. The article's text says that votes
-    /// are collected, that a proposal passes with a majority, and that all nodes are then informed. Its code, however,
-    /// never collects votes.
+    /// Counts a vote, and announces the value once this node considers it chosen. The sketch doesn't wait for a
+    /// majority.
     fn on_accepted(&mut self, from: NodeId, value: char, number: Ballot, out: &mut ToyEffects) {
         if self.learned.is_some() {
             return;
@@ -148,16 +145,15 @@ impl ToyNode {
         out.send(self.quorums.members().without(self.id), Message::Learn { value });
     }
 
-    /// Reports the chosen value to the application. In the article, `learn` also stores the caller's value as accepted
-    /// under its number.
+    /// Reports the chosen value to the application.
     fn learn(&mut self, value: char, out: &mut ToyEffects) {
         self.voters.clear();
         self.learned = Some(value);
         out.emit(Output::Learned(value));
     }
 
-    /// Writes `record` and sends `message` once the record is durable. The article's version never writes to disk, so
-    /// it sends the message immediately.
+    /// Writes `record` and sends `message` once the record is durable. The sketch never writes to disk, so it sends the
+    /// message immediately.
     fn persist_and_send(&self, record: Record<char>, to: NodeSet, message: Message<char>, out: &mut ToyEffects) {
         if self.rules.is_enabled(Rule::SyncBeforeSending) {
             out.persist(record);
