@@ -15,6 +15,7 @@ use paxos_process::NodeId;
 
 /// The pending leadership transfers, each waiting for its successor. The first successor to catch up takes over.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[doc(alias = "leadership transfer")]
 pub struct Handover {
     /// Whether the leader waits for its successor to catch up.
     is_enabled: bool,

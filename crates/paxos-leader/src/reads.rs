@@ -23,6 +23,7 @@ use crate::{lease::Lease, overlap::OverlappingReads};
 /// The reads that are waiting for a quorum to confirm the leader.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
+#[doc(alias = "ReadIndex")]
 pub struct Reads {
     /// The number of the current round, which every heartbeat carries.
     round: u64,

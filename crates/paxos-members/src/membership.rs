@@ -17,6 +17,7 @@ use paxos_messages::{Bytes, Slot, multi::Entry};
 use crate::{Change, Configuration, Report};
 
 /// A replica whose membership can change.
+#[doc(alias = "reconfiguration")]
 pub trait Changeable {
     /// Returns this node's view of the membership, based only on chosen changes. `None` if the replica was created with
     /// a fixed membership.

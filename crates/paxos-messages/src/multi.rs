@@ -58,6 +58,7 @@ pub enum Entry<V> {
 pub enum Message<V> {
     /// A pre-vote, sent to all other nodes: "I am not hearing from a leader. Would you respond if I started an
     /// election?"
+    #[doc(alias("pre-vote", "PreVote"))]
     Probe {
         /// The number of this probe, which keeps late replies to an earlier probe from being counted.
         round: u64,
@@ -113,6 +114,7 @@ pub enum Message<V> {
     },
     /// "No, I have promised a higher ballot." This is also the reply to a `Heartbeat` from a leader with a lower
     /// ballot.
+    #[doc(alias = "nack")]
     Refused {
         /// The refused ballot.
         ballot: Ballot,

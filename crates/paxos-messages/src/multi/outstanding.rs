@@ -20,6 +20,7 @@ use super::Patience;
 /// Items must first be sent in the order of their numbers. A protocol has no clock, so the node calls
 /// [`tick`](Self::tick) at regular intervals, and all times are measured in these ticks.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[doc(alias = "loss detection")]
 pub struct Outstanding {
     /// The items that have been sent but haven't arrived, by number.
     items: BTreeMap<u64, Item>,

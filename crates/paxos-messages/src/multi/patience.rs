@@ -13,6 +13,7 @@
 /// RFC 6298).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
+#[doc(alias = "backoff")]
 pub struct Patience {
     /// The number of intervals since the last progress.
     silent: u32,
