@@ -74,8 +74,8 @@
 //! # Many clients and many decisions
 //!
 //! An acceptor can't tell two proposers apart if they share an ID, and a single-decree message doesn't identify its
-//! decision. Before you serve many clients or make many decisions, read the section with this title in [the
-//! documentation of `paxos-proposer`](../paxos_proposer/index.html#many-clients-and-many-decisions).
+//! decision. Before you serve many clients or make many decisions, read the section with this title in
+//! [the documentation of `paxos-proposer`](../paxos_proposer/index.html#many-clients-and-many-decisions).
 //!
 //! # Messages for one decision
 //!
