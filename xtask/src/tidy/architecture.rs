@@ -1,7 +1,7 @@
 //! Checks that every crate appears in the overviews that readers use to find their way around the workspace.
 //!
 //! `crates/README.md` and `laboratory/README.md` must have a table row for each crate in their directory.
-//! `ARCHITECTURE.md` must mention every crate outside the laboratory.
+//! `ARCHITECTURE.md` must mention every crate outside those two directories.
 
 use std::collections::BTreeSet;
 
@@ -9,14 +9,16 @@ use super::Failure;
 use super::words::contains_word;
 use super::workspace::{Crate, TextFile, find};
 
-/// Checks that `ARCHITECTURE.md` mentions every crate outside the laboratory.
+/// Checks that `ARCHITECTURE.md` mentions every crate that [`check_readme`] doesn't cover.
 pub(crate) fn check(crates: &[Crate], files: &[TextFile]) -> Vec<Failure> {
     let architecture = find(files, ARCHITECTURE_PATH).map_or("", |file| file.text.as_str());
+    let is_in_a_readme = |krate: &Crate| krate.dir.starts_with("crates/") || krate.dir.starts_with("laboratory/");
 
     let mut failures = Vec::new();
-    for krate in crates.iter().filter(|krate| !krate.dir.starts_with("laboratory/")) {
+    for krate in crates.iter().filter(|krate| !is_in_a_readme(krate)) {
         if !contains_word(architecture, &krate.name) {
-            let problem = format!("every crate outside laboratory/ must be mentioned, but {} is not", krate.name);
+            let problem =
+                format!("every crate outside crates/ and laboratory/ must be mentioned, but {} is not", krate.name);
             let help = format!("add {} ({}) and say what it is for", krate.name, krate.dir);
             failures.push(Failure::new(ARCHITECTURE_PATH, problem, help));
         }

@@ -162,7 +162,7 @@ pub(crate) fn check(crates: &[Crate]) -> Vec<Failure> {
         let Some((_, _, allowed_dependencies)) = ALLOWED.iter().find(|(_, name, _)| *name == krate.name) else {
             add_failure(
                 "is missing from the table of allowed dependencies".to_owned(),
-                format!("add a row to `ALLOWED` in {TABLE_PATH}, and describe the crate's place in ARCHITECTURE.md"),
+                format!("add a row to `ALLOWED` in {TABLE_PATH}, and describe the crate in its directory's overview"),
             );
             continue;
         };

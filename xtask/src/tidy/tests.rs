@@ -20,9 +20,11 @@ fn a_failure_shows_the_location_the_rule_and_the_fix() {
 
 #[test]
 fn a_crate_missing_from_architecture_md_fails() {
-    let check = |text| architecture::check(&[fake_crate("paxos", &[])], &[file("ARCHITECTURE.md", text)]);
+    let example = Crate { dir: "examples/paxos".to_owned(), ..fake_crate("paxos", &[]) };
+    let crates = [example, fake_crate("paxos-kv", &[])];
+    let check = |text| architecture::check(&crates, &[file("ARCHITECTURE.md", text)]);
     assert_failures(check("paxos-sim and `paxos`"), &[]);
-    assert_failures(check("paxos-sim, multipaxos, paxos_basic"), &["add paxos (crates/paxos)"]);
+    assert_failures(check("paxos-sim, multipaxos, paxos_basic"), &["add paxos (examples/paxos)"]);
 }
 
 #[test]
