@@ -52,7 +52,7 @@ pub(crate) fn run(root: &Path, tag: Option<&str>) -> Result<()> {
 fn check_tag(tag: &str, version: &str) -> Result<()> {
     ensure!(
         !version.ends_with("-dev"),
-        "cannot release the development version {version}\nhelp: follow the steps under \"Release\" in CONTRIBUTING.md"
+        "cannot release the development version {version}\nhelp: follow the steps under \"Release\" in RELEASING.md"
     );
     ensure!(tag == format!("v{version}"), "the tag {tag} doesn't match the program's version: expected v{version}");
     Ok(())

@@ -32,7 +32,7 @@ pub(crate) fn check(crates: &[Crate], files: &[TextFile], earlier_tags: &[String
     if !is_valid_dev_version && !is_release_commit {
         let problem = format!("paxos-cli's version, {version}, doesn't agree with the changelog and the git tags");
         let help = "unreleased changes need a version that is higher than the last release and ends in `-dev`. To \
-                    make a release, follow the steps under \"Release\" in CONTRIBUTING.md";
+                    make a release, follow the steps under \"Release\" in RELEASING.md";
         failures.push(Failure::new(CHANGELOG_PATH, problem, help));
     }
 
