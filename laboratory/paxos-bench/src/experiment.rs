@@ -110,15 +110,17 @@ impl Experiment {
     fn note_on_keys(&self) -> Option<String> {
         let settings = self.results.points.iter().map(|point| &point.cell.setting);
         let reduced = settings.filter(|setting| setting.workload.keys == setting.max_keys());
-        let fewest = reduced.map(|setting| setting.workload.keys).min()?;
+        let smallest = reduced.min_by_key(|setting| setting.total_keys() as u64)?;
+        if self.results.overridden_keys().contains(&"workload.keys") {
+            return None;
+        }
 
-        let is_derived = !self.results.overridden_keys().contains(&"workload.keys");
-        is_derived.then(|| {
-            format!(
-                " To fit in memory, runs use as few as {fewest} keys, which makes conflicts on shared keys more likely \
-                 (use --set workload.keys=N)."
-            )
-        })
+        let advice = if smallest.workload.private {
+            " (use --set workload.keys=N --set workload.private=true)"
+        } else {
+            ", which makes conflicts more likely (use --set workload.keys=N)"
+        };
+        Some(format!(" To save memory, runs use as few as {} keys{advice}.", smallest.total_keys()))
     }
 
     /// Returns a hash of the protocols and settings of all points. Identical points give the same hash.

@@ -82,7 +82,7 @@ impl Setting {
     }
 
     /// Returns how many different keys the clients pick from.
-    fn total_keys(&self) -> f64 {
+    pub(crate) fn total_keys(&self) -> f64 {
         let workload = &self.workload;
         let key_ranges = if workload.private {
             workload.clients

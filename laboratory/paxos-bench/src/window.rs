@@ -115,10 +115,14 @@ impl Setting {
         scaled.shortened_for_large_values(explicit)
     }
 
-    /// Shortens a run that would write more than [`SUFFICIENT_BYTES`], because every byte costs CPU time. A run with
-    /// faults or message loss keeps the time that it needs for them.
+    /// Shortens a run that would write more than [`SUFFICIENT_BYTES`], because every byte costs CPU time. The run keeps
+    /// the time that it needs for its faults and its message loss.
     fn shortened_for_large_values(self, explicit: ExplicitSettings) -> Self {
-        let Some(protocol) = explicit.protocol.filter(|_| self.can_be_shortened()) else { return self };
+        // There is no estimate for the time that a slow node or link needs for a value.
+        let is_slowdown =
+            |(_, fault): &(Time, Fault)| matches!(fault, Fault::Slow(..) | Fault::SlowDisk(..) | Fault::SlowLink(..));
+        let can_estimate = !self.faults.iter().any(is_slowdown) && !self.is_counted();
+        let Some(protocol) = explicit.protocol.filter(|_| can_estimate) else { return self };
 
         let min_operations = if self.is_open_loop() {
             2.0 * MIN_OPERATIONS_FOR_P99 as f64
@@ -126,13 +130,22 @@ impl Setting {
             (2 * MIN_LENGTH_IN_LATENCIES) as f64 * self.workload.clients as f64
         };
         let operations = (SUFFICIENT_BYTES / self.workload.payload.max(1) as f64).max(min_operations);
-        let time_for_operations = (operations * self.operation_interval(protocol)).min(MAX_ESTIMATE as f64) as Time;
-        let max_length = round_up(time_for_operations.max(2 * MIN_LENGTH_IN_LATENCIES * self.latency_without_values()));
+        let length_for_load = (operations * self.operation_interval(protocol)).min(MAX_ESTIMATE as f64) as Time;
+        let length_for_delays = 2 * MIN_LENGTH_IN_LATENCIES * self.latency_without_values();
+        // A lost value has to be sent again, which the estimate leaves out.
+        let length_for_loss = if self.has_loss() { self.length_for_loss().max(2 * length_for_load) } else { 0 };
+        let last_fault = self.faults.iter().map(|(at, _)| *at).max();
+        let length_for_faults =
+            last_fault.map_or(0, |at| (at + 2 * self.estimated_failover_time()).saturating_sub(self.warm_up));
+
+        let max_length = round_up(length_for_load.max(length_for_delays).max(length_for_loss).max(length_for_faults));
         if max_length >= self.length {
             return self;
         }
 
-        let warm_up = if explicit.warm_up { self.warm_up } else { self.warm_up.min(round_up(max_length / 5)) };
+        // The faults have been scheduled relative to the warm-up.
+        let keeps_warm_up = explicit.warm_up || !self.faults.is_empty();
+        let warm_up = if keeps_warm_up { self.warm_up } else { self.warm_up.min(round_up(max_length / 5)) };
         let length = if explicit.length { self.length } else { max_length };
         Self { warm_up, length, ..self }
     }
@@ -141,14 +154,14 @@ impl Setting {
     /// trials, and each only has to reveal a large change.
     pub(crate) fn shorten_trial_with_large_values(&mut self, protocol: Protocol) {
         let bytes = self.estimated_operations(protocol) * self.workload.payload as f64;
-        if self.can_be_shortened() && bytes > SUFFICIENT_BYTES {
+        if self.faults.is_empty() && !self.has_loss() && !self.is_counted() && bytes > SUFFICIENT_BYTES {
             self.warm_up /= 2;
             self.length /= 3;
         }
     }
 
-    fn can_be_shortened(&self) -> bool {
-        self.faults.is_empty() && self.flaws().all(|flaw| flaw.loss() == 0.0) && !self.is_counted()
+    fn has_loss(&self) -> bool {
+        self.flaws().any(|flaw| flaw.loss() > 0.0)
     }
 
     /// Estimates how many operations a run of `protocol` contains, including its warm-up.
@@ -163,11 +176,12 @@ impl Setting {
     /// latency, or by the busiest node.
     fn operation_interval(&self, protocol: Protocol) -> f64 {
         let clients = self.workload.clients as f64;
+        let latency = self.latency_without_values() as f64;
         let interval_of_clients = match self.workload.arrivals {
-            Arrivals::Poisson(rate) | Arrivals::Constant(rate) => (SECOND as f64 / rate).max(self.costs.step as f64),
-            _ => (self.latency_without_values() * self.retry_factor(protocol)) as f64 / clients,
+            Arrivals::Poisson(rate) | Arrivals::Constant(rate) => (SECOND as f64 / rate).max(latency / clients),
+            _ => latency * self.retry_factor(protocol) as f64 / clients,
         };
-        interval_of_clients.max(self.transfer_time(protocol)).max(1.0)
+        interval_of_clients.max(self.costs.step as f64).max(self.transfer_time(protocol)).max(1.0)
     }
 
     /// Estimates how long the busiest node takes to send the copies of one value, in nanoseconds.
@@ -268,7 +282,7 @@ impl Setting {
     /// run must cover several timeouts. The length is capped, because a single lossy link may not stall any client and
     /// all operations must fit in memory.
     fn length_for_loss(&self) -> Time {
-        if self.flaws().all(|flaw| flaw.loss() == 0.0) {
+        if !self.has_loss() {
             return 0;
         }
 

@@ -19,6 +19,22 @@ fn derived_settings_limit_the_data_that_a_run_stores_and_writes() {
 }
 
 #[test]
+fn message_loss_does_not_lift_the_limit_on_bytes() {
+    let setting = scenario_points("custom", "basic", "value=128KiB loss=1").remove(0).setting;
+    assert!(setting.length < 12 * SECOND, "{} ns", setting.length);
+}
+
+/// Ten distant clients can start only a few thousand operations, however many are due.
+#[test]
+fn an_overloaded_run_is_not_mistaken_for_a_huge_one() {
+    let custom = scenario("custom").unwrap();
+    let cells = custom.cells_of(Effort::Quick, &[contender("epaxos").unwrap()]);
+    let changes = ["rate=500000", "clients=10", "network=50ms", "length=10s"].map(String::from);
+
+    assert!(changed_points((custom, cells), &changes, None, &|_| {}).is_ok());
+}
+
+#[test]
 fn fewer_keys_are_reported_and_never_replace_the_users() {
     let header = |changes| {
         let cells = scenario_points("custom", "multi", changes);
