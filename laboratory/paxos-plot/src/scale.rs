@@ -196,7 +196,7 @@ mod tests {
             (false, NearData, &[0.0, 1.0], "0 0.2 0.4 0.6 0.8 1.0"),
             (false, NearData, &[100.0, 130.0], "100 105 110 115 120 125 130"),
             // Values that hardly differ don't fill the axis.
-            (false, NearData, &[1000.6, 1000.95], "900 950 1,000 1,050 1,100"),
+            (false, NearData, &[1000.6, 1000.95], "900 950 1000 1050 1100"),
             (false, NearData, &[-30.0, 20.0], "-30 -20 -10 0 10 20"),
             // An axis for bars includes zero.
             (false, Zero, &[100.0, 104.0], "0 20 40 60 80 100"),

@@ -70,10 +70,9 @@ pub(crate) fn render(section: &Section, report: &Report) -> Markup {
                         tr {
                             th scope="col" { (header.name) }
                             @for heading in header.results { th scope="col" class="number" { (heading) } }
-                            th scope="col" { @if body.iter().any(|row| !row.reason.is_empty()) { (header.reason) } }
                         }
                     }
-                    tbody { @for row in body { (render_row(row, report)) } }
+                    @for row in body { tbody { (render_row(row, report)) } }
                 }
             }
             p {
@@ -90,6 +89,8 @@ pub(crate) fn render(section: &Section, report: &Report) -> Markup {
     }
 }
 
+/// Renders a row's results. Its reason goes on a line below them, because a narrow column would make the table too tall
+/// for the first screen.
 fn render_row(row: &Row<'_>, report: &Report) -> Markup {
     html! {
         tr {
@@ -102,7 +103,9 @@ fn render_row(row: &Row<'_>, report: &Report) -> Markup {
                     @if marks.contains(WARNING_MARK) { span class="mark" { (WARNING_MARK) } }
                 }
             }
-            td class="reason" { (with_links(row.reason, report)) }
+        }
+        @if !row.reason.is_empty() {
+            tr { td class="reason" colspan=(row.results.len() + 1) { (with_links(row.reason, report)) } }
         }
     }
 }

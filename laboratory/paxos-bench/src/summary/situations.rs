@@ -54,7 +54,10 @@ pub(super) const SITUATIONS: &[Situation] = &[
         tie_factor: 1.05,
         min_runs: 1,
         expected_winners: &["multi", "raft", "fast"],
-        reasons: &["Basic Paxos repeats phase 1 for every write.", "Fast Paxos ties only if a single node proposes."],
+        reasons: &[
+            "Basic Paxos repeats phase 1 for every write.",
+            "With several proposers, Fast Paxos has a slower tail.",
+        ],
     },
     Situation {
         name: "peak load, no batching",
@@ -69,7 +72,7 @@ pub(super) const SITUATIONS: &[Situation] = &[
         expected_winners: &["epaxos"],
         reasons: &[
             "EPaxos wins because the simulator charges every message the same.",
-            "On real threads, our EPaxos needs twice a leader's CPU time.",
+            "In reality, our busiest EPaxos node needs twice a leader's CPU time.",
         ],
     },
     Situation {
@@ -118,7 +121,8 @@ pub(super) const SITUATIONS: &[Situation] = &[
         expected_winners: &["cas", "epaxos"],
         reasons: &[
             "Fast Paxos also beats the leader, unless writers compete (`duel`).",
-            "A leader next to the writer would tie for best.",
+            "A nearby leader would tie.",
+            "With many keys, CASPaxos takes twice as long.",
         ],
     },
     Situation {
@@ -133,7 +137,7 @@ pub(super) const SITUATIONS: &[Situation] = &[
         min_runs: 1,
         expected_winners: &["multi", "raft", "fast"],
         reasons: &[
-            "CASPaxos loses only if several nodes write the same key, as here.",
+            "CASPaxos is this slow only if several nodes write the same key.",
             "Fast Paxos ties only if a single node proposes.",
         ],
     },
@@ -149,7 +153,7 @@ pub(super) const SITUATIONS: &[Situation] = &[
         min_runs: 1,
         expected_winners: &["cas"],
         reasons: &[
-            "Clients at every node use every node's link; a leader has one.",
+            "The winners use every node's link, but only if clients spread over the nodes.",
             "Our Basic and Fast Paxos repeat the value in more messages.",
         ],
     },
