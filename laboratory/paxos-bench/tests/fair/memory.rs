@@ -56,10 +56,10 @@ fn fewer_keys_are_reported_and_never_replace_the_users() {
 #[test]
 fn a_run_that_cannot_fit_is_rejected_with_the_setting_to_change() {
     for (changes, advice) in [
-        ("length=1000000s", "shorten length"),
-        ("warm_up=1000000s", "shorten warm_up"),
-        ("rate=10000000 length=100000s", "lower the rate"),
-        ("value=256KiB workload.keys=10000000 length=100000s", "lower workload.keys"),
+        ("length=80000s", "shorten length"),
+        ("warm_up=80000s", "shorten warm_up"),
+        ("rate=10000000 length=80000s", "lower the rate"),
+        ("value=256KiB workload.keys=10000000 length=80000s", "lower workload.keys"),
     ] {
         let custom = scenario("custom").unwrap();
         let cells = custom.cells_of(Effort::Quick, &[contender("multi").unwrap()]);
