@@ -55,11 +55,15 @@ pub(crate) fn check<P: Scriptable<Timer: Timed>>(
     let reason = if timeout_count == MAX_TIMEOUTS {
         format!("even after {MAX_TIMEOUTS} timeouts (the run above stops before any timer fires twice)")
     } else if schedule.recovery == Recovery::SameLeader {
-        "and no node has set a heartbeat timer".to_owned()
+        "and no heartbeat timer is pending".to_owned()
     } else {
-        "and no node has set a timer".to_owned()
+        "and no timer is pending".to_owned()
     };
-    let stall = format!("{waiting_nodes}, {reason}\nnote: this is the schedule \"{}\"", schedule.description);
+    let mut stall = format!("{waiting_nodes}, {reason}\nnote: this is the schedule \"{}\"", schedule.description);
+    if schedule.recovery == Recovery::SameLeader {
+        stall +=
+            "\nnote: it fires only heartbeat timers, because a leader should recover from this without an election";
+    }
 
     let script = printed_script.filter(|_| timeout_count == MAX_TIMEOUTS).unwrap_or(run.script);
     let script = format!("# This run is safe, but it stalls: {waiting_nodes}.\n{script}");
@@ -161,7 +165,7 @@ impl<P: Scriptable<Timer: Timed>> Watch<P> for Observer<P> {
         match happening {
             Happening::TimerSet(node, timer) => self.set_timer(node, timer),
             Happening::Asked(_, request) => {
-                self.requests.extend(P::wanted(request).map(|value| (value, request.to_string())))
+                self.requests.extend(P::wanted(request).map(|value| (value, request.to_string())));
             }
             Happening::Fact(node, Fact::Learned { value, .. }) => _ = self.learned.insert((node, value.clone())),
             Happening::Crashed(node, _) => self.learned.retain(|(learner, _)| *learner != node),

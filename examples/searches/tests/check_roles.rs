@@ -44,7 +44,7 @@ const EDITS: &[[&str; 5]] = &[
     ["basic", "paxos-acceptor/src/single.rs", "vote.ballot < *promised", "vote.ballot <= *promised",
         "stalled: n1, n2 and n3 are still waiting"],
     ["basic", "paxos-proposer/src/single.rs", "Stage::Idle => self.open(out)", "Stage::Idle => {}",
-        "and no node has set a timer"],
+        "and no timer is pending"],
     ["basic", "paxos-learner/src/single.rs", "Message::Learn { value } => self.learn(value, out)",
         "learn @ Message::Learn { .. } => out.send(NodeSet::only(self.id), learn)",
         "never stops sending messages to itself"],
