@@ -141,7 +141,7 @@ note: not covered: `learn` requests, other quorums, compaction, batching, lost d
 
 const LIMITS: &str = "\
 note: these are a few fixed schedules, not a proof of liveness
-help: to check more, edit scenarios.rs or schedules.rs in examples/searches/check_roles, or see `cargo paxos check --help`";
+help: to check more, edit the lists in examples/searches/check_roles, or see `cargo paxos check --help`";
 
 const HELP: &str = "\
 Model check the source code in this clone, including your edits
