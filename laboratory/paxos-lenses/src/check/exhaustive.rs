@@ -1,7 +1,13 @@
 //! Runs the model checker on one protocol and prints the verdict: either the invariants hold, or a counterexample
 //! violates one or makes a node panic, or the search stopped before it had covered every run.
 
-use std::{fmt::Display, io, process::ExitCode, str::FromStr, sync::atomic::Ordering};
+use std::{
+    fmt::Display,
+    io::{self, IsTerminal},
+    process::ExitCode,
+    str::FromStr,
+    sync::atomic::Ordering,
+};
 
 use paxos_catalogue::{Decision, Graph, Log, Make, Subject, Visitor};
 use paxos_check::{Limits, Progress, Report, SearchError, Verdict, explore};
@@ -231,7 +237,10 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> ExhaustiveSearch<
 
         if let Some(run) = failing_run {
             say(run.script);
-            on_stderr(&run.diagram);
+            // The diagram is for people. A program that reads stderr gets only errors and warnings.
+            if io::stderr().is_terminal() {
+                on_stderr(&run.diagram);
+            }
         }
         say(format_args!(
             "search statistics: {} states, {} transitions, depth {}, {}, {} states/s, {}\n\
