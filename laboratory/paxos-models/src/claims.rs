@@ -144,6 +144,16 @@ impl Claim {
         Self { large: true, ..self.slow() }
     }
 
+    /// Whether the claim covers only Multi-Paxos elections. Without a command there is nothing to choose, so such a
+    /// claim checks just the invariants about promises.
+    #[must_use]
+    pub fn covers_only_elections(&self) -> bool {
+        let Protocol::Multi(bounds) = &self.protocol else {
+            return false;
+        };
+        bounds.requests.iter().all(|(_node, request)| matches!(request, multi::Request::Campaign))
+    }
+
     /// Runs this claim's search within `limits`, except that the depth limit comes from the claim. If an invariant is
     /// violated, the report omits the path to the violation. To see such a path, run `paxos check` on the protocol
     /// itself.

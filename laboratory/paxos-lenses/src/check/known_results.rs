@@ -132,6 +132,7 @@ pub(super) fn check_claims(flags: &Claims) -> anyhow::Result<ExitCode> {
     let limits = Limits { threads: flags.threads.count(), stop, ..Limits::default() };
 
     let mut rows = Vec::new();
+    let mut election_claims = Vec::new();
     let mut any_mismatch = false;
     let mut any_undecided = false;
     let mut update_result = Ok(());
@@ -155,7 +156,9 @@ pub(super) fn check_claims(flags: &Claims) -> anyhow::Result<ExitCode> {
         any_mismatch |= is_confirmed == Some(false);
         any_undecided |= is_confirmed.is_none();
         rows.push(report_claim(flags, &claim, &report.progress, is_confirmed));
-        if is_confirmed.is_some() && is_value_chosen == Some(false) {
+        if claim.covers_only_elections() {
+            election_claims.push(claim.name);
+        } else if is_confirmed.is_some() && is_value_chosen == Some(false) {
             on_stderr(format_args!("warning: no value is chosen in any run of {}", claim.name));
         }
     }
@@ -164,6 +167,9 @@ pub(super) fn check_claims(flags: &Claims) -> anyhow::Result<ExitCode> {
         say(json!({"as_claimed": !any_mismatch && !any_undecided, "claims": rows}));
     } else if !flags.markdown {
         say("* covers only runs in which a node receives its own messages immediately");
+        for name in election_claims {
+            say(format_args!("note: {name} has no command, so it chooses no value and checks only promises"));
+        }
         say(format_args!("To rerun a single search: {} check claims NAME", called()));
     }
 

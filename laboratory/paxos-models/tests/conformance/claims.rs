@@ -87,9 +87,15 @@ fn every_claim_reaches_a_decision() {
         })
     };
 
-    let undecided: Vec<_> = claims::all().into_iter().filter(|claim| !reaches_decision(claim)).collect();
-    let names: Vec<_> = undecided.iter().map(|claim| claim.name).collect();
-    assert!(names.is_empty(), "no value is chosen in any run of {names:?}");
+    let (elections, others): (Vec<_>, Vec<_>) =
+        claims::all().into_iter().partition(claims::Claim::covers_only_elections);
+
+    let undecided: Vec<_> = others.iter().filter(|claim| !reaches_decision(claim)).map(|claim| claim.name).collect();
+    assert!(undecided.is_empty(), "no value is chosen in any run of {undecided:?}");
+
+    // The book names these exceptions, and explains what they check.
+    let exceptions: Vec<_> = elections.iter().map(|claim| claim.name).collect();
+    assert_eq!(exceptions, ["log-campaigns", "log-campaigns-crash-short", "log-lost-short", "log-lost-crashes-short"]);
 }
 
 type ReconfigurableReplica = Changed<paxos::multi::Replica<char>, DropHeartbeatReplies>;
