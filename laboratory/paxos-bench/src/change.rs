@@ -257,9 +257,9 @@ const MAX_RATE_PER_SECOND: f64 = 1e7;
 /// Rewords a JSON parser error in terms that a command-line user understands.
 fn reword_error(error: &serde_json::Error) -> String {
     let replacements = [
-        ("a tuple of size 2", "a range such as 200ms..400ms"),
+        ("a tuple of size 2", "a range such as 200ms..400ms (shorter than a day)"),
         ("expected usize", "expected a whole number"),
-        ("expected u64", "expected a whole number or a time such as 10ms"),
+        ("expected u64", "expected a whole number or a time such as 10ms (shorter than a day)"),
         ("expected u8", "expected a whole number"),
         ("expected f64", "expected a number"),
     ];

@@ -90,7 +90,7 @@ impl Setting {
         // Only a time of zero may omit its unit. If the time has a comma, report why its number is invalid.
         let fault_time = parse_time(at).or((at == "0").then_some(0)).ok_or_else(|| {
             let cause = units::parse_count(at.trim_end_matches(char::is_alphabetic)).err().filter(|_| at.contains(','));
-            let expected = "expected a time with its unit at the start of the line, such as 500ms";
+            let expected = "expected a time with its unit at the start of the line, such as 500ms (shorter than a day)";
             format!("invalid time {at:?}: {}", cause.as_deref().unwrap_or(expected))
         })?;
 

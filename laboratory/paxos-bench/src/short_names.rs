@@ -67,8 +67,8 @@ impl Setting {
                 }
             }
             "network" => {
-                let delay =
-                    parse_time(value).ok_or("expected a time such as 10ms, `regions` or a round-trip time file")?;
+                let delay = parse_time(value)
+                    .ok_or("expected a time such as 10ms (shorter than a day), `regions` or a round-trip time file")?;
                 changed.network = Network { jitter: self.network.jitter, ..Network::lan(delay) };
                 changed = changed.spread_over_regions();
             }
@@ -82,7 +82,8 @@ impl Setting {
             }
             "disk" => {
                 let sync = units::parse_range(value);
-                changed.costs.sync = sync.ok_or("expected a time such as 1ms, or a range such as 1ms..5ms")?;
+                changed.costs.sync =
+                    sync.ok_or("expected a time such as 1ms (shorter than a day), or a range such as 1ms..5ms")?;
             }
             "slow-disk" => changed.faults.insert(0, (0, self.parse_slowdown(value, Fault::SlowDisk)?)),
             "slow-node" => changed.faults.insert(0, (0, self.parse_slowdown(value, Fault::Slow)?)),

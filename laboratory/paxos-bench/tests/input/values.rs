@@ -55,6 +55,21 @@ fn value_that_would_be_misread_is_rejected() {
 }
 
 #[test]
+fn error_for_a_time_of_a_day_or_more_states_the_limit() {
+    for (change, schedule) in [
+        ("length=86400s", None),
+        ("timing.election=1s..100000s", None),
+        ("timing.election=1-100000s", None),
+        ("network=100000s", None),
+        ("disk=100000s", None),
+        ("", Some("100000s crash 2")),
+    ] {
+        let error = apply_input("multi", change, schedule).expect_err(change);
+        assert!(error.contains("shorter than a day"), "{change}: {error}");
+    }
+}
+
+#[test]
 fn ambiguous_value_causes_a_warning() {
     let warnings_for = |change| {
         let (_, warnings) = apply_input("multi", change, None).expect(change);
