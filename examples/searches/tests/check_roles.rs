@@ -66,6 +66,10 @@ const EDITS: &[[&str; 5]] = &[
         "a timeout starts the first election"],
 ];
 
+/// These runs fail before any message has reached another node, so their diagrams have no arrows.
+const VERDICTS_WITHOUT_ARROWS: &[&str] =
+    &["and no timer is pending", "violated: DurableBeforeVote", "a timeout starts the first election"];
+
 /// Edits in the same format that cost only extra rounds, and must pass.
 #[rustfmt::skip]
 const HARMLESS_EDITS: &[[&str; 5]] = &[
@@ -96,7 +100,11 @@ fn each_edit_to_a_role_gets_the_right_verdict() {
             assert!(output.status.success(), "without `{old}`: {errors}");
             continue;
         }
-        assert!(errors.contains("├──────▶│"), "the diagram is missing from: {errors}");
+
+        let has_diagram = errors.contains("\n n1      n2") && errors.contains("request to n");
+        assert!(has_diagram, "the diagram is missing from: {errors}");
+        assert_eq!(errors.contains("├──────▶│"), !VERDICTS_WITHOUT_ARROWS.contains(verdict), "{errors}");
+
         assert!(output.status.code() == Some(1) && errors.contains(verdict), "without `{old}`: {errors}");
         assert!(Script::parse(&String::from_utf8_lossy(&output.stdout)).unwrap().has_commands());
     }
