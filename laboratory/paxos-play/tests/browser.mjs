@@ -74,11 +74,12 @@ export function start() {
 }
 
 /**
- * Runs in the page. Makes time advance only through `pass(milliseconds)`, which resolves once the server has responded
- * to every request that became due. A test therefore sees the same frames on a slow machine.
+ * Runs in the page. Makes time advance only through `pass(milliseconds)`, which resolves once the server or the worker
+ * has responded to every request that became due. A test therefore sees the same frames on a slow machine.
  */
 function controlFrames() {
   const realFetch = fetch;
+  const realPostMessage = Worker.prototype.postMessage;
   const onFrame = requestAnimationFrame;
   let now = 0;
   let pendingRequests = 0;
@@ -92,6 +93,16 @@ function controlFrames() {
     const text = await response.text();
     pendingRequests -= 1;
     return { ok: response.ok, status: response.status, text: () => text };
+  };
+
+  Worker.prototype.postMessage = function (message) {
+    // The worker's first message is its program, to which it doesn't respond.
+    if (typeof message === "string") {
+      pendingRequests += 1;
+      totalRequests += 1;
+      this.addEventListener("message", () => (pendingRequests -= 1), { once: true });
+    }
+    realPostMessage.call(this, message);
   };
 
   const settle = async () => {

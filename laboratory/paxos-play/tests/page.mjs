@@ -1029,10 +1029,16 @@ const dragSlider = (page, id, value) =>
   );
 
 /**
- * Makes the clock so quick that a test need not wait for it.
+ * Makes the clock so quick that a test need not wait for it. The test must control the frames, because otherwise the
+ * machine's speed would decide when its clicks arrive and which states it gets to see.
  * @param {Page} page
  */
-const speedUpClock = (page) => page.value(`document.getElementById("speed").selectedOptions[0].value = "20"`);
+async function speedUpClock(page) {
+  assert.ok(await page.value(`"pass" in globalThis`), "open the page with `hasFrames: true`, and use `passUntil`");
+
+  await page.value(`document.getElementById("speed").selectedOptions[0].value = "20"`);
+}
+
 const moments = `document.getElementById("moments").textContent`;
 const isRunning = `"running" in document.body.dataset`;
 const timers = `[...document.querySelectorAll("[data-timer]")].map((it) => Number(it.style.getPropertyValue("--left")))`;
@@ -1119,49 +1125,72 @@ for (const [width, height] of [
 }
 
 for (const { name, script } of PRESETS.slice(1)) {
-  testPage(`${name} goes on after a fault`, "", async (page) => {
-    await page.value(
-      `{ const it = document.getElementById("clusters"); it.value = ${JSON.stringify(script)}; it.dispatchEvent(new Event("change")); }`,
-    );
-    await page.until(
-      `decodeURIComponent(location.hash).includes(${JSON.stringify(script.split("\n\n")[0])}) && ${isRunning}`,
-    );
-    await speedUpClock(page);
-    await page.until(name.startsWith("Basic") ? `${moments}.includes("tries again")` : hasLearned("A2:y"));
-    await page.click(name.startsWith("Basic") ? "Restart n3" : "Crash the leader");
-    await page.until(`/gets a response again|learns (blue|red)/.test(${moments})`);
-    assert.match(await page.value(`document.getElementById("counts").textContent`), /All invariants hold/);
-  });
+  testPage(
+    `${name} goes on after a fault`,
+    "",
+    async (page) => {
+      await page.value(
+        `{ const it = document.getElementById("clusters"); it.value = ${JSON.stringify(script)}; it.dispatchEvent(new Event("change")); }`,
+      );
+      await page.until(
+        `decodeURIComponent(location.hash).includes(${JSON.stringify(script.split("\n\n")[0])}) && ${isRunning}`,
+      );
+      await speedUpClock(page);
+      await passUntil(page, name.startsWith("Basic") ? `${moments}.includes("tries again")` : hasLearned("A2:y"));
+      await page.click(name.startsWith("Basic") ? "Restart n3" : "Crash the leader");
+      await passUntil(page, `/gets a response again|learns (blue|red)/.test(${moments})`);
+      assert.match(await page.value(`document.getElementById("counts").textContent`), /All invariants hold/);
+    },
+    { hasFrames: true },
+  );
 }
 
-testPage("a student pauses, acts by hand, goes back, and shares the run", "", async (page) => {
-  await speedUpClock(page);
-  await page.until(hasLearned("A2:y"));
-  await selectNode(page, "n1");
-  await page.click("Crash: n1");
-  await page.until(`${moments}.includes("gets a response again")`);
-  await page.click("Pause");
-  await page.until(`!(${isRunning})`);
-  const position = () => page.value(`Number(document.getElementById("position").value)`);
-  const paused = await position();
-  await page.click("Next step");
-  await page.until(isAt(paused + 1));
-  await clickAtNode(page, "Restart: n1");
-  await page.until(isAt(paused + 2));
-  const story = await page.value(moments);
-  const election = `[...document.querySelectorAll("#moments li")].find((it) => it.textContent.match(/n[23] becomes the leader in/))`;
-  await page.value(`${election}.querySelector("button").click()`);
-  // The new leader may also propose in that step, so compare the times with which the moments start.
-  const timeOf = (/** @type {string} */ moment) => `${moment}.textContent.match(/[0-9.,]+ m?s/)[0]`;
-  await page.until(`${timeOf(`document.querySelector("#moments li")`)} === ${timeOf(election)}`);
-  await page.until(`location.hash.startsWith("#${await position()}:")`);
-  // The receiver of the link sees the rest of the run as it was, with the restart.
-  await inPage(await page.value("location.href"), async (other) => {
-    await speedUpClock(other);
-    await other.click("Run the clock");
-    await other.until(`${moments} === ${JSON.stringify(story)}`);
-  });
-});
+testPage(
+  "a student pauses, acts by hand, goes back, and shares the run",
+  "",
+  async (page) => {
+    await speedUpClock(page);
+    await passUntil(page, hasLearned("A2:y"));
+    await selectNode(page, "n1");
+    await page.click("Crash: n1");
+    await passUntil(page, `${moments}.includes("gets a response again")`);
+    await page.click("Pause");
+    await page.until(`!(${isRunning})`);
+    const position = () => page.value(`Number(document.getElementById("position").value)`);
+    const paused = await position();
+    await page.click("Next step");
+    await page.until(isAt(paused + 1));
+    await clickAtNode(page, "Restart: n1");
+    await page.until(isAt(paused + 2));
+    const story = await page.value(moments);
+    const election = `[...document.querySelectorAll("#moments li")].find((it) => it.textContent.match(/n[23] becomes the leader in/))`;
+    await page.value(`${election}.querySelector("button").click()`);
+    // The new leader may also propose in that step, so compare the times with which the moments start.
+    const timeOf = (/** @type {string} */ moment) => `${moment}.textContent.match(/[0-9.,]+ m?s/)[0]`;
+    await page.until(`${timeOf(`document.querySelector("#moments li")`)} === ${timeOf(election)}`);
+    await page.until(`location.hash.startsWith("#${await position()}:")`);
+    // The receiver of the link sees the rest of the run as it was, with the restart.
+    await inPage(
+      await page.value("location.href"),
+      async (other) => {
+        await speedUpClock(other);
+        await other.click("Run the clock");
+        await passUntil(other, `${moments}.includes("n1 restarts")`);
+        // The clock has run past the end of the shared run, so newer moments may have pushed out the oldest ones.
+        const [replayed] = /\d+ ms↺n1 restarts.*/.exec(await other.value(moments));
+        assert.equal(replayed, story.slice(0, replayed.length));
+
+        await other.click("Pause");
+        await other.until(`!(${isRunning})`);
+        await dragSlider(other, "position", paused + 2);
+        await other.until(isAt(paused + 2));
+        assert.equal(await other.value(moments), story);
+      },
+      { hasFrames: true },
+    );
+  },
+  { hasFrames: true },
+);
 
 const FIVE_NODES = hash(PRESETS[1].script, 3);
 const sides = `[...document.querySelectorAll(".side")].map((it) => it.ariaLabel.replace("Side with ", "") + ": " + it.querySelector("b").textContent).join(" | ")`;
@@ -1334,20 +1363,25 @@ testPage(
   },
 );
 
-testPage("after a second crash, the page says that a majority is missing", "", async (page) => {
-  await speedUpClock(page);
-  await page.click("Crash the leader");
-  await page.until(`${moments}.includes("gets a response again")`);
-  await page.click("Crash the leader");
-  await page.until(`/which can't reach a majority. .\\d+ more like this/.test(${moments})`);
-  assert.match(
-    await page.value(status),
-    /too few nodes are running: 1 of 3 nodes is not a majority. To recover, restart n1.$/,
-  );
+testPage(
+  "after a second crash, the page says that a majority is missing",
+  "",
+  async (page) => {
+    await speedUpClock(page);
+    await page.click("Crash the leader");
+    await passUntil(page, `${moments}.includes("gets a response again")`);
+    await page.click("Crash the leader");
+    await passUntil(page, `/which can't reach a majority. .\\d+ more like this/.test(${moments})`);
+    assert.match(
+      await page.value(status),
+      /too few nodes are running: 1 of 3 nodes is not a majority. To recover, restart n1.$/,
+    );
 
-  await page.click("Restart n1");
-  await page.until(`${status}.startsWith("The service is up")`);
-});
+    await page.click("Restart n1");
+    await passUntil(page, `${status}.startsWith("The service is up")`);
+  },
+  { hasFrames: true },
+);
 
 testPage(
   "the clock goes on from a run that was played by hand",
@@ -1357,8 +1391,9 @@ testPage(
 
     await speedUpClock(page);
     await page.click("Run the clock");
-    await page.until(`${moments}.includes("gets a response again")`);
+    await passUntil(page, `${moments}.includes("gets a response again")`);
   },
+  { hasFrames: true },
 );
 
 testPage(
@@ -1412,54 +1447,63 @@ for (const still of [false, true]) {
     ));
 }
 
-testPage("the lessons about failure detection measure what the student has predicted", "#lesson-16", async (page) => {
-  const predict = async (/** @type {string[]} */ picks, /** @type {RegExp} */ expected, /** @type {string} */ next) => {
-    await page.until(`"unseen" in document.body.dataset`);
-    await speedUpClock(page);
-    for (const pick of picks) await page.click(pick);
-    await page.until(`/Your prediction|Goal reached/.test(${goal})`);
-    assert.match(await page.value(goal), expected);
-    if (next === "") return;
-    await page.click(next);
-    await page.until(`"unseen" in document.body.dataset`);
-  };
-  await predict(
-    ["less than 150 ms", "noticing the crash"],
-    /^✗ .*“less than 150 ms” was wrong, and “noticing the crash” was right. The service was down for [23]\d\d ms/,
-    "Predict again",
-  );
-  await dragSlider(page, "timeout", 400);
-  await predict(
-    ["400 to 905 ms", "noticing the crash"],
-    /^✓ Goal reached.* down for [4-9]\d\d ms/,
-    `Next lesson: ${LESSONS[16].title}`,
-  );
-  await predict(
-    ["one", "no"],
-    /^Your prediction.* 1 election started.*Now make the timeout shorter than the round trip of 30 ms/,
-    "Try other settings",
-  );
-  await dragSlider(page, "timeout", 30);
-  await dragSlider(page, "delay", 100);
-  await predict(
-    ["none", "no"],
-    /No election started.* down for 2,000 of 2,000 ms, but all invariants held/,
-    "Try other settings",
-  );
-  await dragSlider(page, "timeout", 100);
-  await dragSlider(page, "delay", 60);
-  await predict(
-    ["several", "no"],
-    /^✓ Goal reached.* elections started, \d+ of them needlessly.* all invariants held/,
-    "",
-  );
-  const sentences = await page.value(
-    `[...document.querySelectorAll("#goal span")].map((it) => it.textContent.split(". ").length)`,
-  );
-  assert.deepEqual(sentences, [1, 2, 1], "the verdict has three short lines");
+testPage(
+  "the lessons about failure detection measure what the student has predicted",
+  "#lesson-16",
+  async (page) => {
+    const predict = async (
+      /** @type {string[]} */ picks,
+      /** @type {RegExp} */ expected,
+      /** @type {string} */ next,
+    ) => {
+      await page.until(`"unseen" in document.body.dataset`);
+      await speedUpClock(page);
+      for (const pick of picks) await page.click(pick);
+      await passUntil(page, `/Your prediction|Goal reached/.test(${goal})`);
+      assert.match(await page.value(goal), expected);
+      if (next === "") return;
+      await page.click(next);
+      await page.until(`"unseen" in document.body.dataset`);
+    };
+    await predict(
+      ["less than 150 ms", "noticing the crash"],
+      /^✗ .*“less than 150 ms” was wrong, and “noticing the crash” was right. The service was down for [23]\d\d ms/,
+      "Predict again",
+    );
+    await dragSlider(page, "timeout", 400);
+    await predict(
+      ["400 to 905 ms", "noticing the crash"],
+      /^✓ Goal reached.* down for [4-9]\d\d ms/,
+      `Next lesson: ${LESSONS[16].title}`,
+    );
+    await predict(
+      ["one", "no"],
+      /^Your prediction.* 1 election started.*Now make the timeout shorter than the round trip of 30 ms/,
+      "Try other settings",
+    );
+    await dragSlider(page, "timeout", 30);
+    await dragSlider(page, "delay", 100);
+    await predict(
+      ["none", "no"],
+      /No election started.* down for 2,000 of 2,000 ms, but all invariants held/,
+      "Try other settings",
+    );
+    await dragSlider(page, "timeout", 100);
+    await dragSlider(page, "delay", 60);
+    await predict(
+      ["several", "no"],
+      /^✓ Goal reached.* elections started, \d+ of them needlessly.* all invariants held/,
+      "",
+    );
+    const sentences = await page.value(
+      `[...document.querySelectorAll("#goal span")].map((it) => it.textContent.split(". ").length)`,
+    );
+    assert.deepEqual(sentences, [1, 2, 1], "the verdict has three short lines");
 
-  await screenshot(page, "lesson-17");
-});
+    await screenshot(page, "lesson-17");
+  },
+  { hasFrames: true },
+);
 
 testPage(
   "in a translation, the running clock leaves the text of its buttons alone",
