@@ -151,6 +151,8 @@ test('a wrong try gets a hint, and "Show me" finds a way from there', () =>
     for (const name of ["Next", "Hint"]) await page.click(name);
     assert.match(await page.value(TEXT), /^How long does a reply stay true/);
 
+    // Freeze the animations, which could otherwise finish before the test looks.
+    await page.send("Animation.setPlaybackRate", { playbackRate: 0 });
     for (const move of ["n1 asks n2", "The proposal of n1 reaches n2", "n3 asks n2"]) await page.click(move);
     assert.match(await page.value(TEXT), /^n2 reports a vote for blue. So n3 gives up green/);
     assert.ok(await page.value("document.getAnimations().length > 0"), "the messages move");
