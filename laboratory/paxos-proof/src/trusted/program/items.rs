@@ -348,7 +348,9 @@ fn owner_of(block: &syn::ItemImpl) -> Option<String> {
     }
 }
 
-const ALLOWED_PROCESS_METHODS: &[&str] = &["step", "replay", "checkpoint", "past", "past_in"];
+/// The methods that a process may define. The proof doesn't need the last four, because they can't change the process.
+/// `wait` and `is_quorum` only affect when a timer fires, and the proof lets timers fire at any time.
+const ALLOWED_PROCESS_METHODS: &[&str] = &["step", "replay", "checkpoint", "past", "past_in", "wait", "is_quorum"];
 
 /// The type names that show that a function returns a role.
 const ROLE_TYPES: &[&str] = &["Self", "Acceptor", "Proposer", "Learner"];

@@ -61,7 +61,7 @@ fn list_contains(list: &str, name: &str) -> bool {
 
 /// The names other than known types that may be imported from outside the proof: four traits, and names used only in
 /// panic messages and unproved functions.
-const HARMLESS_IMPORTS: &str = "Process Value Hash Hasher Memory Past Slot OUT_OF_ORDER PART PARTS next_parts";
+const HARMLESS_IMPORTS: &str = "Process Value Hash Hasher Memory Past Slot Wait OUT_OF_ORDER PART PARTS next_parts";
 
 /// The prelude's functions, the methods of numbers and of the known traits, and the claims' built-in functions.
 const RESERVED_NAMES: &str =
