@@ -13,7 +13,7 @@ use paxos_messages::{
     Ballot, Vote,
     single::{Effects, Event, Message, Output, Record, Request, Timer},
 };
-use paxos_process::{NodeId, NodeSet, Process, Value};
+use paxos_process::{NodeId, NodeSet, Process, Value, Wait};
 use paxos_quorums::Quorums;
 
 use crate::Reports;
@@ -332,5 +332,14 @@ impl<V: Value> Process for Proposer<V> {
     /// Returns the record of the highest opened ballot, if there is one.
     fn checkpoint(&self) -> Vec<Record<V>> {
         self.opened.map(Record::Round).into_iter().collect()
+    }
+
+    /// Lets the driver lengthen the retry timer if a ballot needs more time.
+    fn wait(&self, _: Timer) -> Option<Wait> {
+        Some(Wait::Decision)
+    }
+
+    fn is_quorum(&self, nodes: NodeSet) -> bool {
+        self.quorums.is_phase1(nodes) && self.quorums.is_phase2(nodes)
     }
 }

@@ -8,7 +8,7 @@ use paxos_messages::{
     multi::{self, Entry, Output, Refusal, Request, Timer},
     single,
 };
-use paxos_process::{BulkId, NodeId, NodeSet, Past, Process, Value};
+use paxos_process::{BulkId, NodeId, NodeSet, Past, Process, Value, Wait};
 use paxos_quorums::Quorums;
 
 use crate::{
@@ -264,6 +264,17 @@ impl<V: Value, D: Decision<Entry<V>>> Process for Replica<D, V> {
 
     fn bulk(message: &Message<V>) -> Option<BulkId> {
         message.bulk()
+    }
+
+    /// Lets the driver lengthen the periodic timer while the first unlearned slot is still the one that was in progress
+    /// at the last timeout. The timer also sends the node's progress reports, so an idle node keeps its length.
+    fn wait(&self, timer: Timer) -> Option<Wait> {
+        let is_stalled = self.learned() < self.next_free_slot && self.learned_at_last_timeout == Some(self.learned());
+        (timer == Timer::Election && is_stalled).then_some(Wait::Decision)
+    }
+
+    fn is_quorum(&self, nodes: NodeSet) -> bool {
+        self.quorums.is_phase1(nodes) && self.quorums.is_phase2(nodes)
     }
 
     /// Summarises what `node` is known to have stored, so that an outdated copy of its data can be detected.

@@ -166,6 +166,7 @@ where
         let Config { identity, listen, peers: addresses, durations, answers, key, seed, delay } = config;
         let (postbox, inbox) = mailbox(MAX_INBOX_BYTES);
         let id = identity.node;
+        let protocol = identity.protocol.clone();
         // After a restart, messages are withheld for as long as a lease from the previous run may still be valid.
         let quarantine = peers.leases.clone().unwrap_or_default().quarantine();
 
@@ -175,7 +176,7 @@ where
 
         stats.lock().log_bytes = disk.len_bytes();
         let measured_disk = stats.measure(disk);
-        let clock = Clock::new(seed, durations).with_pacing(Pacing::new(id, stats.clone()));
+        let clock = Clock::new(seed, durations).with_pacing(Pacing::new(id, protocol, stats.clone()));
         let local =
             Local::new(inbox, clock, answers, MAX_BATCH_EVENTS).with_network(network).with_quarantine(quarantine);
         let disk_postbox = postbox.clone();

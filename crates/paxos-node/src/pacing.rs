@@ -17,6 +17,8 @@ use crate::Stats;
 /// Connects a node's clock to the [`Pace`](paxos_process::Pace) that holds its latency measurements.
 pub(crate) struct Pacing {
     node: NodeId,
+    /// The protocol in the node's identity, which determines the options that a warning suggests.
+    protocol: String,
     stats: Stats,
     last_warning: Option<Warning>,
     /// Whether the most recent log message said that the timeouts are too short.
@@ -32,8 +34,8 @@ struct Warning {
 }
 
 impl Pacing {
-    pub(crate) const fn new(node: NodeId, stats: Stats) -> Self {
-        Self { node, stats, last_warning: None, is_warning_active: false }
+    pub(crate) const fn new(node: NodeId, protocol: String, stats: Stats) -> Self {
+        Self { node, protocol, stats, last_warning: None, is_warning_active: false }
     }
 
     /// Records that a timer expired before `wait` was satisfied. A failed ballot increases the backoff, and any other
@@ -88,8 +90,12 @@ impl Pacing {
 
         // Suggest 25% more than is needed, rounded up to a multiple of 100 ms.
         let suggested_ms = (needed_timeout.as_millis() * 5 / 4).next_multiple_of(100);
-        let (timer, suggested_flags) = match wait {
-            Wait::Decision => (
+        let (timer, suggested_flags) = match (wait, self.protocol.as_str()) {
+            (_, "basic-paxos/1" | "fast-paxos/1") => {
+                ("retry timeout", format!("--retry {suggested_ms}ms..{}ms", 2 * suggested_ms))
+            }
+            // The leaderless logs retry on their election timer, whereas CASPaxos derives its timer from the heartbeat.
+            (Wait::Decision, protocol) if !protocol.contains("-log/") => (
                 "request timeout",
                 format!("--heartbeat {suggested_ms}ms --election {}ms..{}ms", 5 * suggested_ms, 10 * suggested_ms),
             ),

@@ -43,7 +43,8 @@ pub(crate) struct BasicCommand {
     /// Older spelling of --protocol fast
     #[arg(long, hide = true, conflicts_with = "protocol")]
     fast: bool,
-    /// How long to wait for a decision before retrying, picked at random from this range
+    /// How long to wait for a decision before retrying, picked at random from this range. A node waits longer if its
+    /// links or disks are slow
     #[arg(long, default_value = "150ms..300ms", value_name = "MIN..MAX", value_parser = args::milliseconds)]
     retry: RangeInclusive<Duration>,
 }

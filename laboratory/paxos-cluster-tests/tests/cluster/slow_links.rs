@@ -1,5 +1,7 @@
-//! Tests that the default timeouts work on slow links. `slow.rs` in the `paxos-kv` tests covers many more cases in
-//! virtual time.
+//! Tests that the default timeouts work on slow links. `slow.rs` in the `paxos-kv` tests and `retries` in the
+//! `paxos-protocols` tests cover many more cases in virtual time.
+
+use std::thread;
 
 use crate::support::{Cluster, eventually, extra_options, new_cluster_flag, paxos, succeeds};
 
@@ -12,15 +14,15 @@ fn assert_works_with_a_one_second_round_trip(protocol: &'static str) {
         assert!(cluster.start_with(node, |command| with_delay(new_cluster_flag(command))), "{}", cluster.log(node));
     }
 
-    eventually("n1 logs what it has measured", || {
-        ["round_trip_ms=", "--election"].iter().all(|word| cluster.log(1).contains(word))
-    });
-
     let run_kv = |arguments| {
         succeeds(&mut paxos(&format!("kv {arguments} --deadline 60s --to {}", cluster.addresses.join(","))))
     };
     run_kv("put colour blue");
     assert_eq!(run_kv("get colour").trim(), "blue");
+
+    eventually("a node logs what it has measured", || {
+        (1..=3).any(|node| ["round_trip_ms=", "use --election"].iter().all(|word| cluster.log(node).contains(word)))
+    });
 }
 
 #[test]
@@ -31,4 +33,43 @@ fn multi_paxos_works_with_a_one_second_round_trip() {
 #[test]
 fn raft_works_with_a_one_second_round_trip() {
     assert_works_with_a_one_second_round_trip("raft");
+}
+
+#[test]
+fn the_basic_paxos_log_works_with_a_one_second_round_trip() {
+    assert_works_with_a_one_second_round_trip("basic");
+}
+
+#[test]
+fn two_competing_proposers_decide_with_a_one_second_round_trip() {
+    for protocol in ["basic", "fast"] {
+        let mut cluster = Cluster::single_decree();
+        let with_delay = format!("--protocol {protocol} --delay 500ms");
+        for node in 1..=3 {
+            assert!(cluster.start_with(node, extra_options(&with_delay)), "{}", cluster.log(node));
+        }
+
+        let propose =
+            |address: &str, value| succeeds(&mut paxos(&format!("propose --to {address} --timeout 60s {value}")));
+        let outputs = thread::scope(|scope| {
+            let addresses = &cluster.addresses;
+            let rival = scope.spawn(move || propose(&addresses[1], "green"));
+            [propose(&addresses[0], "blue"), rival.join().unwrap()]
+        });
+        assert!(outputs[0].starts_with("chosen: "), "{outputs:?}");
+        assert_eq!(outputs[0].lines().next(), outputs[1].lines().next());
+    }
+}
+
+#[test]
+fn a_single_decree_node_suggests_a_longer_retry_timeout() {
+    let mut cluster = Cluster::single_decree();
+    for node in 1..=3 {
+        assert!(cluster.start_with(node, extra_options("--delay 200ms")), "{}", cluster.log(node));
+    }
+
+    eventually("n1 logs what it has measured", || {
+        succeeds(&mut paxos(&format!("learn --from {} --timeout 60s", cluster.addresses[0])));
+        ["round_trip_ms=", "use --retry"].iter().all(|word| cluster.log(1).contains(word))
+    });
 }

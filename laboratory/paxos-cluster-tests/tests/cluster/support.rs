@@ -149,8 +149,7 @@ impl Cluster {
     /// Builds the command that starts `node`.
     pub(crate) fn node_command(&self, node: usize) -> Command {
         let peers: Vec<_> = (1..).zip(&self.addresses).map(|(id, address)| format!("{id}={address}")).collect();
-        // Allow long retry delays, or a node with a slow disk would never finish a ballot.
-        let subcommand = if self.protocol.is_empty() { "node basic --retry 50..2000" } else { "node" };
+        let subcommand = if self.protocol.is_empty() { "node basic" } else { "node" };
 
         let mut command = paxos(&format!("{subcommand} --id {node} --peers {} --data", peers.join(",")));
         command.arg(self.data_dir(node)).env("PAXOS_PROTOCOL", self.protocol);
