@@ -2,10 +2,12 @@
 //! it. This one manages the process's timers and event loop, and leaves the disk and the network to the user's [`Io`].
 
 use alloc::{collections::BTreeMap, vec, vec::Vec};
-use core::{fmt, mem, time::Duration};
+use core::{fmt, mem, ops::RangeInclusive, time::Duration};
 
 use paxos_messages::{Timed, Timeouts};
-use paxos_process::{Effects, EffectsOf, Environment, Event, EventOf, NodeId, Outgoing, Process, TimerOp, turn};
+use paxos_process::{Effects, EffectsOf, Environment, Event, EventOf, NodeId, Outgoing, Process, TimerOp, Wait, turn};
+
+use crate::backoff::Backoff;
 
 /// The disk and network that a [`Driver`] uses.
 pub trait Io<P: Process> {
@@ -44,8 +46,22 @@ pub trait Io<P: Process> {
 /// that the node sends to itself.
 ///
 /// Pass it the messages and requests that have arrived, then call [`tick`](Self::tick). It is built on [`turn`], so a
-/// vote is never sent before its record is durable. The process blocks during each sync, and its timers don't adapt to
-/// slow disks or links. The election timeout must therefore be several times as long as a sync plus a round trip.
+/// vote is never sent before its record is durable. The process blocks during each sync.
+///
+/// # Slow links and disks
+///
+/// - **Basic Paxos, Fast Paxos, their leaderless logs and CASPaxos back off**, so they reach a decision with the default
+///   [`Timeouts`]. The first two attempts use the configured timeout, unless a quorum replies slowly. It then doubles
+///   with each retry, up to 1.5 s, and grows beyond that only if a quorum is replying and needs more time. A
+///   single-decree node starts each request with [`Timeouts::retry`] again, so raise that to avoid wasting ballots on
+///   links that are always slow.
+/// - **Leader election doesn't adapt.** For Multi-Paxos and Raft, [`Timeouts::election`] must be several times as long
+///   as a sync plus a round trip. A leader's heartbeats and leases are never lengthened.
+///
+/// Your own process gets the backoff for each timer for which [`Process::wait`] returns [`Wait::Decision`]. It must
+/// also implement [`Process::is_quorum`], or its timeout won't grow beyond 1.5 s.
+///
+/// # Old copies of a disk
 ///
 /// Never start a node from an old copy of its disk. With this driver, nodes don't compare the
 /// [summaries of their stored state](paxos_process::Past) that would detect it.
@@ -66,6 +82,12 @@ struct LocalState<P: Process> {
     /// The time of the last tick.
     now: Duration,
     deadlines: BTreeMap<P::Timer, Duration>,
+    /// The timer operations of the current turn. Their lengths depend on the process, which the turn has borrowed.
+    timer_operations: Vec<TimerOp<P::Timer>>,
+    /// The backoff of each timer that has waited for a decision since it was last cancelled.
+    backoffs: BTreeMap<P::Timer, Backoff>,
+    /// Whether the process has sent a message since the last timer fired.
+    has_sent: bool,
     /// The state of the pseudorandom generator that picks the timers' lengths.
     rng_state: u64,
     /// The messages that the process has sent to itself and not yet received.
@@ -90,6 +112,9 @@ impl<P: Process<Timer: Timed>> Driver<P> {
             timeouts: Timeouts::default(),
             now: Duration::ZERO,
             deadlines: BTreeMap::new(),
+            timer_operations: Vec::new(),
+            backoffs: BTreeMap::new(),
+            has_sent: false,
             rng_state: id.0.into(),
             loopback: Vec::new(),
             outputs: Vec::new(),
@@ -145,10 +170,11 @@ impl<P: Process<Timer: Timed>> Driver<P> {
 
         // Timers that don't await a message, such as a lease's, fire first so that no read uses an expired lease. The
         // others fire last, because a queued heartbeat can make an election unnecessary: see `paxos_process::Overdue`.
-        self.fire_due_timers(|process, timer| process.awaited(timer).is_none(), io)?;
-        let inputs = mem::take(&mut self.inputs);
-        self.handle_events(inputs, io)?;
-        self.fire_due_timers(|process, timer| process.awaited(timer).is_some(), io)?;
+        // Queued replies can likewise make a retry unnecessary.
+        let fires_first = |process: &P, timer| process.awaited(timer).is_none() && !awaits_decision(process, timer);
+        self.fire_due_timers(fires_first, io)?;
+        self.handle_inputs(io)?;
+        self.fire_due_timers(|_, _| true, io)?;
 
         self.has_failed = false;
         Ok(mem::take(&mut self.local.outputs))
@@ -181,8 +207,46 @@ impl<P: Process<Timer: Timed>> Driver<P> {
         for (deadline, timer) in due_timers {
             // Handling an earlier timer may have cancelled or restarted this one.
             if self.local.deadlines.get(&timer) == Some(&deadline) && is_selected(&self.process, timer) {
-                self.local.deadlines.remove(&timer);
-                self.handle_events(vec![Event::Timeout(timer)], io)?;
+                self.fire(timer, io)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Passes a timeout to the process and updates the timer's backoff.
+    fn fire<I: Io<P>>(&mut self, timer: P::Timer, io: &mut I) -> Result<(), I::Error> {
+        self.local.deadlines.remove(&timer);
+        let backoff = self.local.backoffs.get_mut(&timer);
+        let is_stalled = backoff.is_some_and(|backoff| backoff.on_fired(awaits_decision(&self.process, timer)));
+
+        self.local.has_sent = false;
+        self.handle_events(vec![Event::Timeout(timer)], io)?;
+
+        if let Some(backoff) = self.local.backoffs.get_mut(&timer) {
+            backoff.on_handled(is_stalled && self.local.has_sent);
+        }
+        Ok(())
+    }
+
+    /// Handles the queued messages and requests, and reports the replies and any progress to the backoffs.
+    fn handle_inputs<I: Io<P>>(&mut self, io: &mut I) -> Result<(), I::Error> {
+        let inputs = mem::take(&mut self.inputs);
+        for backoff in self.local.backoffs.values_mut() {
+            for input in &inputs {
+                if let Event::Receive { from, .. } = input {
+                    backoff.on_message(*from, self.local.now, |nodes| self.process.is_quorum(nodes));
+                }
+            }
+        }
+
+        let request_count = inputs.iter().filter(|input| matches!(input, Event::Request(_))).count();
+        let earlier_output_count = self.local.outputs.len();
+        self.handle_events(inputs, io)?;
+
+        // A busy log refuses each request at once, which is an output but isn't progress.
+        if self.local.outputs.len() > earlier_output_count + request_count {
+            for backoff in self.local.backoffs.values_mut() {
+                backoff.on_progress();
             }
         }
         Ok(())
@@ -192,6 +256,7 @@ impl<P: Process<Timer: Timed>> Driver<P> {
     fn handle_events<I: Io<P>>(&mut self, mut events: Vec<EventOf<P>>, io: &mut I) -> Result<(), I::Error> {
         while !events.is_empty() {
             turn(&mut self.process, events, &mut self.out, &mut DriverContext { local: &mut self.local, io })?;
+            self.local.apply_timer_operations(&self.process);
             events = mem::take(&mut self.local.loopback);
         }
         Ok(())
@@ -212,10 +277,37 @@ impl<P: Process + fmt::Debug> fmt::Debug for Driver<P> {
 }
 
 impl<P: Process<Timer: Timed>> LocalState<P> {
-    /// Picks a pseudorandom length for a timer, within its configured range. Nodes with equal timeouts would keep
-    /// starting elections at the same moment, so the length depends on the node's ID, the time and the earlier lengths.
-    fn pick_timer_length(&mut self, timer: P::Timer) -> Duration {
-        let (min, max) = timer.length(&self.timeouts).into_inner();
+    /// Sets and cancels the timers as the last turn requested.
+    fn apply_timer_operations(&mut self, process: &P) {
+        for operation in mem::take(&mut self.timer_operations) {
+            match operation {
+                TimerOp::Set(timer) => self.set_timer(timer, process),
+                TimerOp::Cancel(timer) => {
+                    self.deadlines.remove(&timer);
+                    self.backoffs.remove(&timer);
+                }
+            }
+        }
+    }
+
+    fn set_timer(&mut self, timer: P::Timer, process: &P) {
+        let backs_off = awaits_decision(process, timer);
+        let mut range = timer.length(&self.timeouts);
+        if backs_off {
+            range = self.backoffs.entry(timer).or_default().lengthen(range);
+        }
+
+        let deadline = self.now.saturating_add(self.pick_timer_length(range));
+        self.deadlines.insert(timer, deadline);
+        if backs_off {
+            self.backoffs.entry(timer).or_default().on_set(self.id, self.now, deadline);
+        }
+    }
+
+    /// Picks a pseudorandom length for a timer, within `range`. Nodes with equal timeouts would keep starting elections
+    /// at the same moment, so the length depends on the node's ID, the time and the earlier lengths.
+    fn pick_timer_length(&mut self, range: RangeInclusive<Duration>) -> Duration {
+        let (min, max) = range.into_inner();
         // The rotation and the shift spread the three inputs over different bits.
         let mixed = self.rng_state.rotate_left(29) ^ u64::from(self.now.subsec_nanos()) ^ u64::from(self.id.0) << 32;
         self.rng_state = mixed.wrapping_mul(HASH_MULTIPLIER);
@@ -224,6 +316,10 @@ impl<P: Process<Timer: Timed>> LocalState<P> {
         let fraction = (self.rng_state >> 48) as u32;
         min.saturating_add(max.saturating_sub(min) / (1 << 16) * fraction)
     }
+}
+
+fn awaits_decision<P: Process>(process: &P, timer: P::Timer) -> bool {
+    process.wait(timer) == Some(Wait::Decision)
 }
 
 /// The multiplier for Knuth's multiplicative hashing: 2⁶⁴ divided by the golden ratio.
@@ -241,6 +337,8 @@ impl<P: Process<Timer: Timed>, I: Io<P>> Environment<P> for DriverContext<'_, P,
     /// Sends each message to its peers, splitting a batch unless the I/O accepts it whole. A message to this node is
     /// queued locally.
     fn send(&mut self, messages: &mut Vec<Outgoing<P::Message>>) {
+        self.local.has_sent |= !messages.is_empty();
+
         let id = self.local.id;
         let accepts_batches = self.io.takes_joined();
         for Outgoing { to, message } in messages.drain(..) {
@@ -288,14 +386,6 @@ impl<P: Process<Timer: Timed>, I: Io<P>> Environment<P> for DriverContext<'_, P,
     }
 
     fn set_timers(&mut self, timers: &mut Vec<TimerOp<P::Timer>>) {
-        for operation in timers.drain(..) {
-            match operation {
-                TimerOp::Set(timer) => {
-                    let deadline = self.local.now.saturating_add(self.local.pick_timer_length(timer));
-                    self.local.deadlines.insert(timer, deadline);
-                }
-                TimerOp::Cancel(timer) => _ = self.local.deadlines.remove(&timer),
-            }
-        }
+        self.local.timer_operations.append(timers);
     }
 }

@@ -49,6 +49,7 @@
 
 extern crate alloc;
 
+mod backoff;
 mod batching;
 mod deprecated;
 mod detector;
