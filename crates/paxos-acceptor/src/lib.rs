@@ -110,6 +110,12 @@
 //! `AcceptAll` and `AcceptedAll` are batched forms of `Accept` and `Accepted` that cover consecutive slots.
 //!
 //! An acceptor that has voted in several slots replies to a `Prepare` with several `Promise` messages, called *pages*.
+//! If you write your own proposer, it must follow two rules, or two values can be chosen in one slot:
+//!
+//! - **Count an acceptor's promise only once its pages leave no gap**, from the first slot that you requested to the
+//!   page that ends with `Until::End`. A missing page may hold a vote.
+//! - **Never propose in a slot below the `chosen` field of any page.** The acceptor has discarded its votes in those
+//!   slots, so they look empty although they have a chosen value.
 //!
 //! # Running on a separate machine
 //!

@@ -62,10 +62,12 @@
 //! the next page of a long reply.
 //!
 //! For the single-decree proposer, also set and cancel the `timers`. When `Retry` fires, pass it to `step`, and the
-//! proposer opens a higher ballot. For the Multi-Paxos proposer, call
-//! [`retransmit_lost`](multi::Proposer::retransmit_lost) at regular intervals, so that the leader retransmits proposals
-//! that don't have enough votes yet. Passing the `Heartbeat` timer to `step` does that too, but without knowing the
-//! votes, which makes it very slow on a lossy network.
+//! proposer opens a higher ballot. That discards the promises received so far, so lengthen the timeout after each retry,
+//! or a slow link or disk can prevent a decision forever.
+//!
+//! For the Multi-Paxos proposer, call [`retransmit_lost`](multi::Proposer::retransmit_lost) at regular intervals, so
+//! that the leader retransmits proposals that don't have enough votes yet. Passing the `Heartbeat` timer to `step` does
+//! that too, but without knowing the votes, which makes it very slow on a lossy network.
 //!
 //! # Heartbeats in Multi-Paxos
 //!
@@ -116,16 +118,23 @@
 //! - **Every proposer needs its own ID.** A ballot consists of a round and an ID, so two live proposers that share an
 //!   ID can propose different values in the same ballot, and two values can be chosen. This takes an unlucky order of
 //!   messages, so ordinary testing won't reveal it.
-//! - **An ID whose records are lost must never propose again**, because it could reuse one of its ballots. The same
-//!   applies to a client that keeps its records only in memory and then restarts.
+//! - **An ID whose records are lost must never make another request**, because it could reuse one of its ballots. The
+//!   same applies to a client that keeps its records only in memory and then restarts, even if it only reads:
+//!   `Request::Learn` also opens a ballot, and proposes any value that the acceptors report.
 //! - **There are only 64 IDs** ([`NodeId::LIMIT`](paxos_process::NodeId::LIMIT)), including those of the acceptors.
 //!   Short-lived clients should therefore send their requests to a fixed set of proposers.
 //! - **Messages don't identify their decision.** To make many decisions, such as one for each job, create separate
 //!   roles for each. Tag every request, reply and record with its decision, and pass it only to that decision's roles.
 //!   Otherwise a promise or vote for one decision can be counted for another.
+//! - **Acceptors must not forget a finished decision** while any client can still ask about it. They would report that
+//!   they have never voted, and a second value could be chosen.
+//! - **Queue new reads until the current one is answered.** If another `Request::Learn` arrives during a ballot, the
+//!   proposer opens a new ballot before it reports `NothingChosen`, because that answer could be stale for the later
+//!   read. Reads that keep overlapping therefore get no answer until a value is proposed.
 //!
 //! You don't have to write the driver yourself. `paxos_leader::Driver` runs single-decree nodes as well as logs, on
-//! your own disk and network. Use one driver for each decision, and add the tag in its `Io`.
+//! your own disk and network. Use one driver for each decision, and add the tag in its `Io`. Each driver syncs
+//! by itself, so for thousands of decisions, a log such as `paxos-multi` is the better tool.
 //!
 //! # Messages for one decision
 //!
