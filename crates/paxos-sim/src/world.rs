@@ -42,6 +42,8 @@ pub struct World<P: Observed> {
     network_fingerprint: u64,
     /// The inclusive range of slots that have had new messages since the invariants were last checked.
     unchecked_slots: Option<(Slot, Slot)>,
+    /// The number of requests so far. The processes may have queued any of them.
+    request_count: usize,
     /// Shortens each value before it enters the history, for long simulations with large values.
     pub(crate) abbreviate: Option<fn(&mut P::Decree)>,
 }
@@ -77,6 +79,7 @@ impl<P: Observed + Clone + Hash> World<P> {
             spent: Spent::default(),
             network_fingerprint: 0,
             unchecked_slots: None,
+            request_count: 0,
             abbreviate: None,
         };
         for position in 0..world.nodes.len() {
@@ -272,8 +275,7 @@ impl<P: Observed + Clone + Hash> World<P> {
     ///
     /// If the nodes never stop sending messages. They get at least a million steps.
     pub fn stabilize(&mut self, watch: &mut (impl Watch<P> + ?Sized)) {
-        // A caller's process may generate its own workload, so allow far more steps than in a script.
-        let mut limit = StepLimit::of(self).times(100);
+        let mut limit = StepLimit::of(self).for_own_workload();
         while let Some(choice) = self.next_sync_or_delivery() {
             limit.count_step();
             self.apply(&choice, watch);
@@ -397,6 +399,7 @@ impl<P: Observed + Clone + Hash> World<P> {
             spent,
             network_fingerprint,
             unchecked_slots: _,
+            request_count: _,
             abbreviate: _,
         } = self;
 
@@ -429,6 +432,7 @@ impl<P: Observed> Clone for World<P> {
             spent: self.spent,
             network_fingerprint: self.network_fingerprint,
             unchecked_slots: self.unchecked_slots,
+            request_count: self.request_count,
             abbreviate: self.abbreviate,
         }
     }
@@ -457,6 +461,7 @@ impl<P: Observed> Clone for World<P> {
         self.spent = source.spent;
         self.network_fingerprint = source.network_fingerprint;
         self.unchecked_slots = source.unchecked_slots;
+        self.request_count = source.request_count;
         self.abbreviate = source.abbreviate;
     }
 }

@@ -11,7 +11,7 @@ use paxos_members::Change;
 use paxos_messages::{Fact, Observed, Slot};
 use paxos_process::{Effects, EffectsOf, Event, EventOf, NodeId, Outgoing, TimerOp};
 
-use super::{StepLimit, World};
+use super::{World, endless::LoopDetector};
 use crate::{
     Disk, Happening, History, Invariant, Loopback, Packet, Watch,
     fingerprint::fingerprint,
@@ -40,6 +40,7 @@ impl<P: Observed + Clone + Hash> World<P> {
     /// Reports a request to `watch`, and adds the value that it proposes or the read that it starts to the history.
     pub(super) fn record_request(&mut self, id: NodeId, request: &P::Request, watch: &mut dyn Watch<P>) {
         watch.see(Happening::Asked(id, request));
+        self.request_count += 1;
         if self.history.keeps_requested_values
             && let Some(value) = P::wanted(request)
         {
@@ -195,7 +196,7 @@ impl<'a, P: Observed + Clone + Hash> Driver<'a, P> {
     fn run(&mut self, event: Option<EventOf<P>>) {
         let mut out = Effects::new();
         let mut next_event = event.or_else(|| self.loopback_queue.pop_front());
-        let mut limit = None;
+        let mut loop_detector = None;
 
         while let Some(event) = next_event {
             let Node { process, held_requests, .. } = self.node_mut();
@@ -208,10 +209,11 @@ impl<'a, P: Observed + Clone + Hash> Driver<'a, P> {
             self.perform_effects(&mut out);
             next_event = self.loopback_queue.pop_front();
             if next_event.is_some() {
-                // Most steps of a search send nothing to their own node, so compute the limit only when it is needed.
-                let queued_count = self.loopback_queue.len();
-                let limit = limit.get_or_insert_with(|| StepLimit::of(self.world).with_more_work(queued_count));
-                limit.count_own_message(self.id);
+                // Most steps of a search send nothing to their own node, so create the detector only when it is needed.
+                let detector = loop_detector.get_or_insert_with(|| LoopDetector::new(self.world));
+                let process = &self.world.nodes[self.position].process;
+                let state = || fingerprint(&(process, &next_event, &self.loopback_queue));
+                detector.count(self.id, self.world.network.len(), &state);
             }
         }
     }
