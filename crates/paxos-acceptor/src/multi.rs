@@ -200,7 +200,7 @@ impl<V: Value> Acceptor<V> {
     fn has_voted(&mut self, ballot: Ballot) {
         assert!(
             self.promised <= Some(ballot),
-            "PromisesOnlyGrow: voted in {ballot} after {:?}. {OUT_OF_ORDER}",
+            "PromisesOnlyGrow: voted in {ballot} after promising {:?}, or these records were replayed out of order",
             self.promised
         );
         self.promised = Some(ballot);

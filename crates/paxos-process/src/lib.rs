@@ -327,8 +327,8 @@ pub type EffectsOf<P> =
 
 /// The explanation that a replica appends to its panic message when it replays a record that is out of order.
 #[doc(hidden)]
-pub const OUT_OF_ORDER: &str = "The log contains a duplicate or out-of-order record. This can happen if a driver \
-    takes a checkpoint after a step and then also appends that step's records";
+pub const OUT_OF_ORDER: &str = "The log contains a duplicate or out-of-order record. Unless the protocol's code has \
+    been changed, look for a driver that takes a checkpoint after a step and then also appends that step's records";
 
 #[cfg(test)]
 mod tests;

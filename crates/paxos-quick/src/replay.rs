@@ -94,9 +94,14 @@ impl Run {
     ) -> anyhow::Result<ExitCode> {
         self.replay_and_print(script, world.setting().quorums.members(), &|script, diagram| {
             let (replayed, panic) = script.replay_until_panic(world.clone(), invariants, diagram)?;
+            if panic.is_some() {
+                panics::hide_caught(); // each explanation replays the script, and may repeat the panic
+            }
+
             let explain = |(invariant, _line): &(Invariant, usize)| script.explain(world.clone(), Some(*invariant));
             let explanations = replayed.violated.iter().map(explain).collect();
-            Ok(Replayed { text: replayed.text, violated: replayed.violated, explanations, panic })
+            let panic_explanation = if panic.is_some() { script.explain(world.clone(), None) } else { String::new() };
+            Ok(Replayed { text: replayed.text, violated: replayed.violated, explanations, panic, panic_explanation })
         })
     }
 
@@ -159,12 +164,20 @@ impl Run {
         }
         for ((invariant, line), explanation) in replayed.violated.iter().zip(&replayed.explanations) {
             on_stderr(format_args!("violated: {invariant}, starting at line {line}\n{}", invariant_note(*invariant)));
-            on_stderr(format_args!("note: {explanation}"));
+            print_explanation(explanation);
         }
         if let Some(ScriptError { line, what }) = replayed.panic {
             on_stderr(format_args!("panicked at line {line}: {what}\n{PANIC_NOTE}"));
+            print_explanation(&replayed.panic_explanation);
         }
         Ok(exit_code)
+    }
+}
+
+/// Prints the result of [`Script::explain`], which is empty if the run doesn't establish a cause.
+fn print_explanation(explanation: &str) {
+    if !explanation.is_empty() {
+        on_stderr(format_args!("note: {explanation}"));
     }
 }
 
@@ -204,6 +217,8 @@ struct Replayed {
     explanations: Vec<String>,
     /// The line at which a process panicked, with the panic's message.
     panic: Option<ScriptError>,
+    /// The promise and vote that caused the panic, or an empty string.
+    panic_explanation: String,
 }
 
 /// Returns whether a script describes a single node's disk rather than a cluster.

@@ -9,7 +9,7 @@ use std::{fmt::Display, fmt::Write as _};
 use paxos_messages::{Observed, Phase};
 use paxos_process::{NodeId, NodeSet};
 
-use crate::{Happening, Watch};
+use crate::{Happening, Packet, Watch};
 
 /// An observer that draws a run as a space-time diagram, one row per event.
 #[derive(Clone, Debug)]
@@ -51,6 +51,17 @@ impl Diagram {
     #[must_use]
     pub fn text(&self) -> &str {
         &self.text
+    }
+
+    /// Adds a row for each reply to a proposal that is still in `network` at the end of the run. Such a vote can choose
+    /// a value without ever having an arrow.
+    #[doc(hidden)]
+    pub fn add_undelivered_votes<P: Observed<Message: Display>>(&mut self, network: &[Packet<P::Message>]) {
+        for Packet { from, to, message } in network {
+            if P::phase(message) == Phase::Decide {
+                self.draw_symbol(*from, '▷', &format!("still in flight: {from} → {to}  {message}"));
+            }
+        }
     }
 
     /// Returns a row that contains only the nodes' vertical lines. A crashed node's line is dotted.

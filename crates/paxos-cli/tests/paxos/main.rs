@@ -15,6 +15,7 @@ mod local;
 mod machines;
 mod maelstrom;
 mod manual;
+mod notes;
 mod options;
 mod recorded_runs;
 mod stored_data;

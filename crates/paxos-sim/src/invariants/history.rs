@@ -408,7 +408,7 @@ impl<V: Value> History<V> {
     /// - It knows that the slot is chosen, so the vote is no longer needed.
     /// - It has this vote or one in a higher ballot.
     /// - It has promised a leader's higher ballot, and the protocol lets it give up votes for that leader.
-    fn keeps_vote(&self, memory: &Memory<V>, slot: Slot, ballot: Ballot) -> bool {
+    pub(crate) fn keeps_vote(&self, memory: &Memory<V>, slot: Slot, ballot: Ballot) -> bool {
         slot < memory.from
             || memory.vote_in(slot).is_some_and(|vote| vote.ballot >= ballot)
             || (self.gives_up_votes && self.was_overruled(memory, ballot))
@@ -416,7 +416,7 @@ impl<V: Value> History<V> {
 
     /// Whether an acceptor in the state `memory` still honours its promise of `ballot`. A per-slot promise is no longer
     /// needed once the acceptor knows that the slot is chosen.
-    fn keeps_promise(&self, memory: &Memory<V>, slot: Slot, ballot: Ballot) -> bool {
+    pub(crate) fn keeps_promise(&self, memory: &Memory<V>, slot: Slot, ballot: Ballot) -> bool {
         memory.promised_in(slot) >= Some(ballot) || (self.promises_each_slot && slot < memory.from)
     }
 

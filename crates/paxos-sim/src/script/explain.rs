@@ -1,22 +1,27 @@
 //! Explains a failing run in one sentence, by naming the votes and proposals that violate an invariant.
 //!
 //! The run is replayed up to the first choice that violates the invariant. Later steps are left out, because they can
-//! hide the violation: a value that was learned too early may still be chosen afterwards.
+//! hide the violation: a value that was learned too early may still be chosen afterwards. A wrong explanation
+//! is worse than none, so a run gets one only if its events establish the cause.
 
 mod evidence;
+mod wording;
 
 use std::cell::RefCell;
 
-use paxos_messages::{Fact, Memory, Vote};
+use paxos_messages::{Fact, Vote};
 use paxos_process::NodeId;
 
-use self::evidence::{Action, Ballots, Event, Evidence, Tally};
+use self::{
+    evidence::{Action, Event, Evidence, Tally},
+    wording::Vocabulary,
+};
 use super::{Script, replay::execute};
 use crate::{Happening, Invariant, Scriptable, World, panics};
 
 impl Script {
-    /// Replays the script in `world` and says which votes or proposals violate `invariant`. If there is no such
-    /// violation, for example because the run ends in a panic, it lists the last votes instead.
+    /// Replays the script in `world` and says which votes or proposals violate `invariant`. If `invariant` is
+    /// `None`, it explains the panic in which the run ends. Returns an empty string if the cause isn't certain.
     ///
     /// This is for the workspace's own tools, and the wording may change.
     #[doc(hidden)]
@@ -33,19 +38,32 @@ impl Script {
             if explanation.is_none()
                 && let Some(invariant) = world.newly_violated(invariant.as_slice())
             {
-                explanation = Some(gather(world, &events, choice_start, Some(invariant)).explain(invariant));
+                explanation = Some(gather(world, &events, choice_start, invariant).explain(invariant));
             }
             choice_start = events.len();
         };
 
         for instruction in self.lines.iter().filter_map(|line| line.instruction.as_ref()) {
             let result = panics::catch(|| execute(instruction, &mut world, &mut record_event, &mut check));
+            if result.is_err() && invariant.is_none() {
+                return explain_panic(&world, events.take()).unwrap_or_default();
+            }
             if !matches!(result, Ok(Ok(()))) {
                 break;
             }
         }
-        explanation.unwrap_or_else(|| gather(&world, &events.borrow(), 0, None).last_votes())
+        explanation.flatten().unwrap_or_default()
     }
+}
+
+/// Looks for a broken promise among the messages that are waiting for a sync. An acceptor's `replay` asserts that its
+/// ballots never decrease, so such a run panics before the message is sent and the invariant is checked.
+fn explain_panic<P: Scriptable>(world: &World<P>, mut events: Vec<Event>) -> Option<String> {
+    let held_start = events.len();
+    for (node, fact) in world.held_facts() {
+        add_events::<P>(&mut events, Happening::Fact(node, fact));
+    }
+    gather(world, &events, held_start, Invariant::PromisesOnlyGrow).explain(Invariant::PromisesOnlyGrow)
 }
 
 /// Appends what `happening` says about promises, votes and deliveries.
@@ -81,7 +99,7 @@ fn gather<'a, P: Scriptable>(
     world: &World<P>,
     events: &'a [Event],
     choice_start: usize,
-    invariant: Option<Invariant>,
+    invariant: Invariant,
 ) -> Evidence<'a> {
     let history = world.history();
     let tallies = history.votes().iter().map(|(slot, vote, voters)| Tally {
@@ -91,22 +109,48 @@ fn gather<'a, P: Scriptable>(
         is_chosen: history.is_quorum(*slot, vote.ballot, *voters, &world.setting().quorums),
         is_valid: history.wanted().contains(&vote.value),
     });
-    let culprit = invariant.and_then(|invariant| invariant.violators(history).iter().next());
+    let culprit = invariant.violators(history).iter().next();
+    let is_missing = |event: &&Event| Some(event.node) == culprit && !is_on_disk(world, event);
 
     Evidence {
         events,
         choice_start,
         tallies: tallies.collect(),
-        culprit: culprit.map(|node| (node, ballots_on_disk(world, node))),
+        culprit,
+        missing_from_disk: events.iter().rfind(is_missing),
+        lacks_settled_slots: culprit.is_some_and(|node| lacks_settled_slots(world, node, events)),
         unordered: history.unordered(),
         two_results: history.two_answers().map(|(slot, results)| (slot, results.map(str::to_owned))),
-        slots_have_owners: P::HAS_OWNERS,
+        vocabulary: vocabulary::<P>(events),
         promises_each_slot: P::PROMISES_EACH_SLOT,
     }
 }
 
-fn ballots_on_disk<P: Scriptable>(world: &World<P>, node: NodeId) -> Ballots {
-    let Memory { promised, promises, from, votes } = world.disk(node).memory();
-    let votes = votes.into_iter().map(|(slot, vote)| (slot, Vote { ballot: vote.ballot, value: () })).collect();
-    Memory { promised, promises, from, votes }
+/// Whether a restart would now restore the promise or vote in `event`. Other events need nothing from the disk.
+fn is_on_disk<P: Scriptable>(world: &World<P>, event: &Event) -> bool {
+    let Some((slot, ballot)) = event.commitment() else { return true };
+    let disk = world.disk(event.node).memory_of(slot, slot);
+    let history = world.history();
+
+    let is_vote = matches!(event.action, Action::Voted(..));
+    history.keeps_promise(&disk, slot, ballot) && (!is_vote || history.keeps_vote(&disk, slot, ballot))
+}
+
+fn lacks_settled_slots<P: Scriptable>(world: &World<P>, node: NodeId, events: &[Event]) -> bool {
+    let end = events.iter().rev().filter(|event| event.node == node).find_map(Event::settled_below);
+    // In Raft, a vote covers all earlier entries.
+    !P::GIVES_UP_VOTES && end.is_some_and(|end| world.disk(node).memory_of(end, end).from < end)
+}
+
+fn vocabulary<P: Scriptable>(events: &[Event]) -> Vocabulary {
+    // CASPaxos also gives up votes, but only Raft's terms are ballots that belong to no node.
+    let has_terms = events.iter().filter_map(Event::commitment).all(|(_, ballot)| ballot.node == NodeId(0));
+
+    if P::HAS_OWNERS {
+        Vocabulary::Egalitarian
+    } else if P::GIVES_UP_VOTES && has_terms {
+        Vocabulary::Raft
+    } else {
+        Vocabulary::Paxos
+    }
 }

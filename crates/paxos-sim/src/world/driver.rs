@@ -135,6 +135,13 @@ impl<P: Observed + Clone + Hash> World<P> {
         node.into_iter().flat_map(|node| node.held_messages.iter().map(|held| &held.outgoing))
     }
 
+    /// Returns what each held message will establish once it is sent, together with its sender.
+    pub(crate) fn held_facts(&self) -> impl Iterator<Item = (NodeId, &Fact<P::Decree>)> {
+        self.nodes
+            .iter()
+            .flat_map(|node| node.held_messages.iter().filter_map(|held| Some((node.id, held.fact.as_ref()?))))
+    }
+
     /// Returns how many of a node's held messages its next sync will release.
     #[cfg(feature = "random")]
     pub(crate) fn messages_covered_by_sync(&self, id: NodeId) -> usize {
@@ -251,16 +258,19 @@ impl<'a, P: Observed + Clone + Hash> Driver<'a, P> {
             }
         }
 
-        if self.world.setting.disk == Disk::AtOnce && !self.world.nodes[self.position].unsynced.is_empty() {
-            self.node_mut().sync();
-        }
-
         // The sync barrier is cumulative: votes are held while any of this node's records are unsynced, including those
         // from earlier steps.
         if self.world.nodes[self.position].unsynced.is_empty() {
-            self.send(votes);
-        } else if !votes.is_empty() {
+            return self.send(votes);
+        }
+        if !votes.is_empty() {
             self.node_mut().hold(votes);
+        }
+
+        // If replaying a record panics, the votes stay held, and the explanation of the run finds them there.
+        if self.world.setting.disk == Disk::AtOnce {
+            let released_votes = self.node_mut().sync();
+            self.send(released_votes);
         }
     }
 

@@ -254,7 +254,7 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> ExhaustiveSearch<
             progress.collision_chance()
         ));
         say(summary);
-        if let Some(run) = failing_run {
+        if let Some(run) = failing_run.filter(|run| !run.explanation.is_empty()) {
             say(format_args!("note: {}", run.explanation));
         }
     }
@@ -266,7 +266,7 @@ struct FailingRun<'a> {
     /// The number of steps that the search found.
     step_count: usize,
     diagram: String,
-    /// The votes or proposals that matter.
+    /// The votes or proposals that matter. It is empty if the run doesn't establish a cause.
     explanation: String,
 }
 
@@ -280,7 +280,8 @@ impl<'a> FailingRun<'a> {
     ) -> anyhow::Result<Self> {
         let parsed = Script::parse(script)?;
         let mut diagram = Diagram::new(world.setting().quorums.members(), colours(&io::stderr()));
-        parsed.replay_until_panic(world.clone(), &Invariant::ALL, &mut diagram)?;
+        let (replayed, _) = parsed.replay_until_panic(world.clone(), &Invariant::ALL, &mut diagram)?;
+        diagram.add_undelivered_votes::<P>(replayed.world.network());
 
         let explanation = parsed.explain(world, invariant);
         Ok(Self { script, step_count, diagram: panics::abridge(diagram.text()), explanation })

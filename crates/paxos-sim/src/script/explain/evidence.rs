@@ -1,9 +1,10 @@
-//! Finds the events that violate an invariant, and describes them in words. All values have already been converted to
-//! text.
+//! Finds the events that violate an invariant. All values have already been converted to text.
 
-use paxos_messages::{Ballot, CommandId, Memory, Slot, Vote};
+use paxos_members::Change;
+use paxos_messages::{Ballot, Slot, Vote};
 use paxos_process::{NodeId, NodeSet};
 
+use super::wording::Vocabulary;
 use crate::Invariant;
 
 /// A run up to the choice that violates an invariant.
@@ -13,18 +14,19 @@ pub(super) struct Evidence<'a> {
     pub(super) choice_start: usize,
     /// All votes, sorted by slot and ballot.
     pub(super) tallies: Vec<Tally>,
-    /// The node that violated the invariant and its disk, if the invariant is about a single node.
-    pub(super) culprit: Option<(NodeId, Ballots)>,
+    /// The node that violated the invariant, if the invariant is about a single node.
+    pub(super) culprit: Option<NodeId>,
+    /// The culprit's latest promise or vote that a restart wouldn't restore.
+    pub(super) missing_from_disk: Option<&'a Event>,
+    /// Whether the culprit's disk lacks some of the slots that its latest vote for a `Settle` declares settled.
+    pub(super) lacks_settled_slots: bool,
     /// Two conflicting commands, neither of which depends on the other.
     pub(super) unordered: Option<[Slot; 2]>,
     /// A command with two different results.
     pub(super) two_results: Option<(Slot, [String; 2])>,
-    pub(super) slots_have_owners: bool,
+    pub(super) vocabulary: Vocabulary,
     pub(super) promises_each_slot: bool,
 }
-
-/// An acceptor's promises and votes, without their values.
-pub(super) type Ballots = Memory<()>;
 
 /// Something that a node did.
 pub(super) struct Event {
@@ -55,9 +57,9 @@ pub(super) struct Tally {
 }
 
 impl Evidence<'_> {
-    /// Says what violates `invariant`, or lists the last votes if the violation is of a kind that has no description.
-    pub(super) fn explain(&self, invariant: Invariant) -> String {
-        let explanation = match invariant {
+    /// Says what violates `invariant`, or returns `None` if the events don't show it.
+    pub(super) fn explain(&self, invariant: Invariant) -> Option<String> {
+        match invariant {
             Invariant::Agreement => self.two_chosen_values().or_else(|| self.two_learned_values()),
             Invariant::Validity => self.unrequested_value(),
             Invariant::OnlyChosenIsLearned => self.unchosen_value(),
@@ -68,19 +70,16 @@ impl Evidence<'_> {
             Invariant::LogsArePrefixes => self.delivery_out_of_order(),
             Invariant::FreshReads => self.stale_read(),
             Invariant::Visibility => self.unordered.map(|slots| {
-                let [one, other] = slots.map(|slot| self.slot_name(slot));
+                let [one, other] = slots.map(|slot| self.vocabulary.slot_name(slot));
                 format!("{one} and {other} conflict and are both committed, but neither depends on the other")
             }),
             Invariant::SameOrder => self.two_results.as_ref().map(|(slot, [one, other])| {
-                format!("{} had the result `{one}` on one node and `{other}` on another", self.slot_name(*slot))
+                format!(
+                    "{} had the result `{one}` on one node and `{other}` on another",
+                    self.vocabulary.slot_name(*slot)
+                )
             }),
-        };
-        explanation.unwrap_or_else(|| self.last_votes())
-    }
-
-    /// Lists the votes in the last few slots and ballots.
-    pub(super) fn last_votes(&self) -> String {
-        self.list_votes(&self.tallies).unwrap_or_else(|| "no node has voted".to_owned())
+        }
     }
 
     fn two_chosen_values(&self) -> Option<String> {
@@ -113,21 +112,19 @@ impl Evidence<'_> {
 
             let start = self.tallies.partition_point(|tally| tally.slot < *slot);
             let end = self.tallies.partition_point(|tally| tally.slot <= *slot);
-            let votes = self.list_votes(&self.tallies[start..end]);
-            let votes = votes.unwrap_or_else(|| "no node has voted there".to_owned());
-            Some(format!("{}, although it isn't chosen: {votes}", self.describe(event)))
+            let votes = self.vocabulary.list_votes(&self.tallies[start..end]);
+            Some(format!("{}, although it wasn't chosen at that point: {votes}", self.describe(event)))
         })
     }
 
     fn lower_ballot(&self) -> Option<String> {
-        let (culprit, _) = self.culprit.as_ref()?;
         self.conflicting_events(|earlier, later| {
             let (Some((slot, ballot)), Some((later_slot, later_ballot))) = (earlier.commitment(), later.commitment())
             else {
                 return false;
             };
             let is_same_promise = !self.promises_each_slot || slot == later_slot;
-            earlier.node == *culprit && later.node == *culprit && is_same_promise && later_ballot < ballot
+            earlier.node == later.node && is_same_promise && later_ballot < ballot
         })
     }
 
@@ -154,53 +151,64 @@ impl Evidence<'_> {
             let chosen = self.chosen().find(is_contradicted)?;
 
             let when = if index >= self.choice_start { "then" } else { "had already" };
+            let ballot = self.vocabulary.ballot_name(*ballot);
             Some(format!("{}; {node} {when} proposed `{value}` in {ballot}", self.describe_votes(chosen)))
         })
     }
 
+    /// Follows the three checks of `DurableBeforeVote`: at a restart, for a vote that completes a membership change,
+    /// and whenever a promise or vote is sent.
     fn missing_record(&self) -> Option<String> {
-        let (culprit, disk) = self.culprit.as_ref()?;
-        let is_missing = |event: &&Event| match &event.action {
-            Action::Promised(slot, ballot) => disk.promised_in(*slot) < Some(*ballot),
-            Action::Voted(slot, vote) => {
-                let stored_ballot = disk.vote_in(*slot).map(|stored| stored.ballot);
-                (*slot >= disk.from && stored_ballot < Some(vote.ballot)) || disk.promised_in(*slot) < Some(vote.ballot)
-            }
-            _ => false,
-        };
-
-        let last_choice = || self.events[self.choice_start..].iter().filter(|event| event.node == *culprit);
+        let culprit = self.culprit?;
+        let last_choice = || self.events[self.choice_start..].iter().filter(|event| event.node == culprit);
         if last_choice().any(|event| matches!(event.action, Action::Restarted)) {
-            let event = self.events.iter().filter(|event| event.node == *culprit).rfind(is_missing)?;
-            return Some(format!("{}, then restarted without that on its disk", self.describe(event)));
+            return Some(format!(
+                "{}, but no longer had that after its restart",
+                self.describe(self.missing_from_disk?)
+            ));
         }
 
-        // With `disk at-once`, the record may have reached the disk later in the same choice.
-        let event =
-            last_choice().find(is_missing).or_else(|| last_choice().find(|event| event.commitment().is_some()))?;
-        Some(format!("{}, and announced that before it was safely on its disk", self.describe(event)))
+        // With `disk at-once`, a record that was missing may have reached the disk later in the same choice. The event
+        // is then known only if there was no other.
+        let commitments: Vec<_> = last_choice().filter(|event| event.commitment().is_some()).collect();
+        let is_in_last_choice = |missing: &&Event| commitments.iter().any(|event| std::ptr::eq(*event, *missing));
+        let event = match (self.missing_from_disk.filter(is_in_last_choice), commitments.as_slice()) {
+            (Some(event), _) => event,
+            (None, [event]) if event.settled_below().is_some() => {
+                return self.lacks_settled_slots.then(|| {
+                    format!("{}, although it didn't have all of those slots on its disk", self.describe(event))
+                });
+            }
+            (None, [event]) => event,
+            (None, _) => return None,
+        };
+        Some(format!("{}, and announced that at a moment when a restart would have lost it", self.describe(event)))
     }
 
     fn delivery_out_of_order(&self) -> Option<String> {
-        let (culprit, _) = self.culprit.as_ref()?;
+        let culprit = self.culprit?;
         self.events.iter().enumerate().skip(self.choice_start).find_map(|(index, event)| {
             let Action::Learned(slot, _) = event.action else { return None };
-            let missing = self.first_undelivered(*culprit, index);
-            (event.node == *culprit && slot > missing)
+            let missing = self.first_undelivered(culprit, index);
+            (event.node == culprit && slot > missing)
                 .then(|| format!("{}, although it hadn't delivered {missing}", self.describe(event)))
         })
     }
 
     fn stale_read(&self) -> Option<String> {
-        let (culprit, _) = self.culprit.as_ref()?;
+        let culprit = self.culprit?;
         self.events.iter().enumerate().skip(self.choice_start).find_map(|(index, event)| {
             let Action::ServedRead(read) = event.action else { return None };
+            if event.node != culprit {
+                return None;
+            }
+
             let is_request = |request: &Event| {
-                request.node == *culprit && matches!(request.action, Action::StartedRead(number) if number == read)
+                request.node == culprit && matches!(request.action, Action::StartedRead(number) if number == read)
             };
             let request_index = self.events[..index].iter().rposition(is_request)?;
 
-            let missing = self.first_undelivered(*culprit, index);
+            let missing = self.first_undelivered(culprit, index);
             let is_missed = |earlier: &&Event| matches!(earlier.action, Action::Learned(slot, _) if slot >= missing);
             let missed = self.events[..request_index].iter().find(is_missed)?;
             Some(format!("{}; {culprit} then received read {read} and served it without that", self.describe(missed)))
@@ -233,64 +241,28 @@ impl Evidence<'_> {
         self.tallies.iter().filter(|tally| tally.is_chosen)
     }
 
-    /// Describes the last [`MAX_LISTED_VOTES`] of `tallies`, or returns `None` if there aren't any.
-    fn list_votes(&self, tallies: &[Tally]) -> Option<String> {
-        let omitted_count = tallies.len().saturating_sub(MAX_LISTED_VOTES);
-        let descriptions: Vec<_> = tallies[omitted_count..].iter().map(|tally| self.describe_votes(tally)).collect();
-        let ellipsis = if omitted_count > 0 { "…; " } else { "" };
-        (!tallies.is_empty()).then(|| format!("{ellipsis}{}", descriptions.join("; ")))
+    fn describe_votes(&self, tally: &Tally) -> String {
+        self.vocabulary.describe_votes(tally)
     }
 
-    fn describe_votes(&self, Tally { slot, vote, voters, is_chosen, .. }: &Tally) -> String {
-        let Vote { ballot, value } = vote;
-        let slot = self.slot_name(*slot);
-        let voters = list_nodes(*voters);
-        if *is_chosen {
-            format!("`{value}` was chosen in {slot}, in ballot {ballot}, by {voters}")
-        } else {
-            format!("only {voters} voted for `{value}` in {slot}, in ballot {ballot}")
-        }
-    }
-
-    fn describe(&self, Event { node, action }: &Event) -> String {
-        let describe_value = |slot: &Slot, Vote { ballot, value }: &Vote<String>| {
-            format!("`{value}` in {}, in ballot {ballot}", self.slot_name(*slot))
-        };
-        match action {
-            Action::Promised(_, ballot) => format!("{node} promised {ballot}"),
-            Action::Proposed(slot, vote) => format!("{node} proposed {}", describe_value(slot, vote)),
-            Action::Voted(slot, vote) => format!("{node} voted for {}", describe_value(slot, vote)),
-            Action::Learned(slot, value) => format!("{node} learned `{value}` in {}", self.slot_name(*slot)),
-            Action::Installed(end) => format!("{node} installed a snapshot of the slots below {end}"),
-            Action::StartedRead(read) => format!("{node} received read {read}"),
-            Action::ServedRead(read) => format!("{node} served read {read}"),
-            Action::Restarted => format!("{node} restarted"),
-        }
-    }
-
-    fn slot_name(&self, slot: Slot) -> String {
-        if self.slots_have_owners { CommandId::of(slot).to_string() } else { slot.to_string() }
+    fn describe(&self, event: &Event) -> String {
+        self.vocabulary.describe(event)
     }
 }
 
 impl Event {
     /// Returns the slot and ballot of a promise or a vote. Both commit the acceptor to refusing lower ballots.
-    const fn commitment(&self) -> Option<(Slot, Ballot)> {
+    pub(super) const fn commitment(&self) -> Option<(Slot, Ballot)> {
         match &self.action {
             Action::Promised(slot, ballot) => Some((*slot, *ballot)),
             Action::Voted(slot, vote) => Some((*slot, vote.ballot)),
             _ => None,
         }
     }
-}
 
-/// Formats nodes as in `n1, n2 and n3`.
-fn list_nodes(nodes: NodeSet) -> String {
-    let names: Vec<String> = nodes.iter().map(|node| node.to_string()).collect();
-    match names.split_last() {
-        Some((last, others)) if !others.is_empty() => format!("{} and {last}", others.join(", ")),
-        _ => names.concat(),
+    /// If this is a vote for the command that completes a membership change, returns the end of the old voters' slots.
+    pub(super) fn settled_below(&self) -> Option<Slot> {
+        let Action::Voted(_, vote) = &self.action else { return None };
+        if let Ok(Change::Settle(end)) = vote.value.parse() { Some(end) } else { None }
     }
 }
-
-const MAX_LISTED_VOTES: usize = 4;
