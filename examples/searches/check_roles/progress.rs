@@ -8,13 +8,13 @@ use std::{
     time::Duration,
 };
 
-use paxos_messages::{Fact, Timed, Timeouts};
+use paxos_messages::{Fact, Phase, Timed, Timeouts};
 use paxos_process::NodeId;
 use paxos_sim::{Happening, ScriptError, Scriptable, Watch, World};
 
 use crate::{
     run::{Failure, Run},
-    schedules::{Recovery, Schedule},
+    schedules::{Goal, Schedule},
 };
 
 /// The number of timeouts after which a run has stalled.
@@ -28,7 +28,7 @@ pub(crate) fn check<P: Scriptable<Timer: Timed>>(
     mut run: Run<P>,
     schedule: &Schedule,
 ) -> Result<Option<Failure>, ScriptError> {
-    let mut observer = Observer::new(schedule.recovery);
+    let mut observer = Observer::new(schedule.goal);
     run.execute_all(schedule.commands, &mut observer)?;
     run.execute_all(&["# From here on, no message is lost.", "heal; stabilize"], &mut observer)?;
 
@@ -38,7 +38,7 @@ pub(crate) fn check<P: Scriptable<Timer: Timed>>(
     let mut timeout_count = 0;
 
     while !run.has_failed && timeout_count < MAX_TIMEOUTS && observer.waiting_nodes(&run.world).is_some() {
-        let Some(commands) = observer.next_timeout(&run.world) else { break };
+        let Some(commands) = observer.next_commands(&run.world) else { break };
         if !fired.insert(commands.clone()) && printed_script.is_none() {
             printed_script = Some(run.script.clone());
         }
@@ -54,16 +54,10 @@ pub(crate) fn check<P: Scriptable<Timer: Timed>>(
 
     let reason = if timeout_count == MAX_TIMEOUTS {
         format!("even after {MAX_TIMEOUTS} timeouts (the run above stops before any timer fires twice)")
-    } else if schedule.recovery == Recovery::SameLeader {
-        "and no heartbeat timer is pending".to_owned()
     } else {
         "and no timer is pending".to_owned()
     };
-    let mut stall = format!("{waiting_nodes}, {reason}\nnote: this is the schedule \"{}\"", schedule.description);
-    if schedule.recovery == Recovery::SameLeader {
-        stall +=
-            "\nnote: it fires only heartbeat timers, because a leader should recover from this without an election";
-    }
+    let stall = format!("{waiting_nodes}, {reason}\nnote: this is the schedule \"{}\"", schedule.description);
 
     let script = printed_script.filter(|_| timeout_count == MAX_TIMEOUTS).unwrap_or(run.script);
     let script = format!("# This run is safe, but it stalls: {waiting_nodes}.\n{script}");
@@ -72,7 +66,7 @@ pub(crate) fn check<P: Scriptable<Timer: Timed>>(
 
 /// Keeps the clock, and tracks what the clients have requested and the nodes have learned.
 struct Observer<P: Scriptable> {
-    recovery: Recovery,
+    goal: Goal,
     now: Duration,
     /// When each timer fires, unless it has been cancelled. Timers that were set at startup are added on first use.
     deadlines: BTreeMap<(NodeId, P::Timer), Duration>,
@@ -83,24 +77,27 @@ struct Observer<P: Scriptable> {
     requests: BTreeMap<P::Decree, String>,
     /// The values that each node has learned since it last started.
     learned: BTreeSet<(NodeId, P::Decree)>,
+    /// The nodes that have missed an announcement of the chosen value, and haven't been told to ask for it since.
+    missed_announcement: BTreeSet<NodeId>,
 }
 
 impl<P: Scriptable<Timer: Timed>> Observer<P> {
-    const fn new(recovery: Recovery) -> Self {
+    const fn new(goal: Goal) -> Self {
         Self {
-            recovery,
+            goal,
             now: Duration::ZERO,
             deadlines: BTreeMap::new(),
             timer_count: 0,
             client_deadline: CLIENT_TIMEOUT,
             requests: BTreeMap::new(),
             learned: BTreeSet::new(),
+            missed_announcement: BTreeSet::new(),
         }
     }
 
     /// Says which running nodes are still waiting, and for what. Returns `None` if they have all learned the result.
     fn waiting_nodes(&self, world: &World<P>) -> Option<String> {
-        if self.recovery == Recovery::Retries {
+        if self.goal == Goal::OneValue {
             let is_waiting = |node: &NodeId| self.learned.iter().all(|(learner, _)| learner != node);
             return describe_wait(running_nodes(world).filter(is_waiting), "a value");
         }
@@ -114,8 +111,21 @@ impl<P: Scriptable<Timer: Timed>> Observer<P> {
         self.learned.contains(&(node, value.clone()))
     }
 
+    /// Returns the script commands for whatever happens next, or `None` if nothing does.
+    fn next_commands(&mut self, world: &World<P>) -> Option<String> {
+        self.next_timeout(world).or_else(|| self.ask_for_value(world))
+    }
+
+    /// Returns a `learn` request for a node whose `Learn` message was lost. Basic Paxos doesn't retransmit that message,
+    /// so the node has to ask. If no `Learn` was ever sent to a node, it has no such excuse for waiting.
+    fn ask_for_value(&mut self, world: &World<P>) -> Option<String> {
+        let node = running_nodes(world).find(|node| self.missed_announcement.contains(node))?;
+        self.missed_announcement.remove(&node);
+        Some(format!("request {node} learn"))
+    }
+
     /// Advances the clock to the next timeout, and returns the script commands for it. Returns `None` if no node has a
-    /// timer that may fire.
+    /// timer.
     fn next_timeout(&mut self, world: &World<P>) -> Option<String> {
         let mut timers = Vec::new();
         for node in running_nodes(world) {
@@ -123,14 +133,12 @@ impl<P: Scriptable<Timer: Timed>> Observer<P> {
                 if !self.deadlines.contains_key(&(node, timer)) {
                     self.set_timer(node, timer);
                 }
-                if self.recovery != Recovery::SameLeader || timer.to_string() == "Heartbeat" {
-                    timers.push((self.deadlines[&(node, timer)], node, timer));
-                }
+                timers.push((self.deadlines[&(node, timer)], node, timer));
             }
         }
         let (deadline, node, timer) = timers.into_iter().min()?;
 
-        if self.recovery != Recovery::Retries && self.client_deadline <= deadline {
+        if self.goal == Goal::EveryCommand && self.client_deadline <= deadline {
             self.now = self.client_deadline;
             self.client_deadline += CLIENT_TIMEOUT;
             if let Some(commands) = self.client_retries(world) {
@@ -167,7 +175,13 @@ impl<P: Scriptable<Timer: Timed>> Watch<P> for Observer<P> {
             Happening::Asked(_, request) => {
                 self.requests.extend(P::wanted(request).map(|value| (value, request.to_string())));
             }
-            Happening::Fact(node, Fact::Learned { value, .. }) => _ = self.learned.insert((node, value.clone())),
+            Happening::Dropped(packet) if self.goal == Goal::OneValue && P::phase(&packet.message) == Phase::Learn => {
+                self.missed_announcement.insert(packet.to);
+            }
+            Happening::Fact(node, Fact::Learned { value, .. }) => {
+                self.learned.insert((node, value.clone()));
+                self.missed_announcement.remove(&node);
+            }
             Happening::Crashed(node, _) => self.learned.retain(|(learner, _)| *learner != node),
             _ => {}
         }

@@ -79,27 +79,37 @@ impl Failure {
         let coloured = io::stderr().is_terminal() && env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
         let mut diagram = Diagram::new(setting.quorums.members(), coloured);
         let (replayed, panic) = script.replay_until_panic(world.clone(), &Invariant::ALL, &mut diagram)?;
+        if self.stall.is_none() {
+            diagram.add_undelivered_votes::<P>(replayed.world.network());
+        }
         println!("\n{}", replayed.text);
         eprintln!("{}", panics::abridge(diagram.text()));
 
+        let print_cause = |invariant| {
+            let cause = script.explain(world.clone(), invariant);
+            if !cause.is_empty() {
+                eprintln!("note: {cause}");
+            }
+        };
         for (invariant, _line) in &replayed.violated {
             eprintln!("violated: {invariant}, which requires that {}", invariant.requirement());
-            eprintln!("note: {}", script.explain(world.clone(), Some(*invariant)));
+            print_cause(Some(*invariant));
         }
         if let Some(panic) = panic {
             eprintln!("panicked: {}", panic.what);
             eprintln!("note: an assertion often detects a bug in other code, so look at what the last steps did");
+            print_cause(None);
         }
         if let Some(stall) = &self.stall {
             eprintln!("stalled: {stall}");
-        }
-        if replayed.violated.is_empty() {
-            eprintln!("note: {}", script.explain(world, None));
         }
 
         eprintln!(
             "help: to replay it, run `cargo check-roles {protocol} > bug.script`, then `cargo paxos run bug.script`"
         );
+        if self.stall.is_some() {
+            eprintln!("note: `cargo paxos run` checks only safety, so that replay ends with `held`");
+        }
         Ok(ExitCode::FAILURE)
     }
 }

@@ -79,6 +79,13 @@ pub(crate) const SINGLE_DECREE: &[Scenario] = &[
         timeouts: 1,
         ..NO_EVENTS
     },
+    Scenario {
+        description: "a second proposer, after one that reached half of the nodes",
+        nodes: 4,
+        start: &["# n1 reaches only n2.", "cut n3; cut n4; request n1 propose a; stabilize", HEAL_N2_N3_N4],
+        requests: &[(3, "propose b")],
+        ..NO_EVENTS
+    },
     // With three nodes, any reply forms a quorum with the proposer itself, so miscounting the replies does no harm.
     Scenario {
         description: "a duplicated message in a minority",
@@ -184,6 +191,23 @@ pub(crate) const LOG: &[Scenario] = &[
         ..NO_EVENTS
     },
     Scenario {
+        description: "a read at a new leader",
+        start: &["request n1 campaign; stabilize; request n1 propose a; stabilize; cut n1"],
+        requests: &[(2, "campaign"), (2, "read 1")],
+        ..NO_EVENTS
+    },
+    Scenario {
+        description: "a second leader, after one that reached half of the nodes",
+        nodes: 4,
+        start: &[
+            "# n1 reaches only n2.",
+            "cut n3; cut n4; request n1 campaign; stabilize; request n1 propose a; stabilize",
+            HEAL_N2_N3_N4,
+        ],
+        requests: &[(3, "campaign"), (3, "propose b")],
+        ..NO_EVENTS
+    },
+    Scenario {
         description: "a late or duplicated vote, with two nodes cut off",
         nodes: 5,
         start: &[
@@ -221,6 +245,9 @@ const TWO_VALUES: &[&str] = &[
     "# n2 and n3 vote for b.",
     "cut n2 n1; request n2 campaign; stabilize; request n2 propose b; deliver; heal",
 ];
+
+/// Lets n3 reach a majority of four nodes. The search also tries the runs in which only n4 replies.
+const HEAL_N2_N3_N4: &str = "heal n3 n4; heal n4 n3; heal n3 n2; heal n2 n3";
 
 impl Scenario {
     /// Returns the header of the scenario's script.

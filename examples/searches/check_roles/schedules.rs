@@ -11,19 +11,16 @@ pub(crate) struct Schedule {
     /// Script commands, separated by semicolons. As in a [scenario](crate::scenarios::Scenario), they never name a
     /// message.
     pub(crate) commands: &'static [&'static str],
-    pub(crate) recovery: Recovery,
+    pub(crate) goal: Goal,
 }
 
-/// What the nodes may use to recover from the faults, and what they must learn.
+/// What each running node must learn.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Recovery {
-    /// All timers fire, and each node must learn any one value.
-    Retries,
-    /// Only the heartbeat timer fires, and each node must learn every command. An election would repair almost
-    /// anything, but a real cluster doesn't hold one while its leader's heartbeats arrive.
-    SameLeader,
-    /// All timers fire, and each node must learn every command.
-    Election,
+pub(crate) enum Goal {
+    /// Any one value, as in Basic Paxos.
+    OneValue,
+    /// Every command, as in a log.
+    EveryCommand,
 }
 
 impl Schedule {
@@ -33,7 +30,7 @@ impl Schedule {
     }
 }
 
-const DECREE: Schedule = Schedule { description: "", nodes: 3, commands: &[], recovery: Recovery::Retries };
+const DECREE: Schedule = Schedule { description: "", nodes: 3, commands: &[], goal: Goal::OneValue };
 
 /// The schedules for Basic Paxos.
 pub(crate) const SINGLE_DECREE: &[Schedule] = &[
@@ -89,35 +86,34 @@ pub(crate) const SINGLE_DECREE: &[Schedule] = &[
     },
 ];
 
-const SAME_LEADER: Schedule = Schedule { recovery: Recovery::SameLeader, ..DECREE };
-const ELECTION: Schedule = Schedule { recovery: Recovery::Election, ..DECREE };
+const COMMANDS: Schedule = Schedule { goal: Goal::EveryCommand, ..DECREE };
 
 /// The schedules for both versions of Multi-Paxos.
 pub(crate) const LOG: &[Schedule] = &[
     Schedule {
         description: "no faults",
         commands: &["request n1 campaign; stabilize; request n1 propose a; request n1 propose b"],
-        ..SAME_LEADER
+        ..COMMANDS
     },
     Schedule {
         description: "one node is down",
         commands: &["crash n3; request n1 campaign; stabilize; request n1 propose a"],
-        ..SAME_LEADER
+        ..COMMANDS
     },
     Schedule {
         description: "a proposal is lost twice",
         commands: &["request n1 campaign; stabilize; cut n1 n2; cut n1 n3; request n1 propose a; fire n1 Heartbeat"],
-        ..SAME_LEADER
+        ..COMMANDS
     },
     Schedule {
         description: "the votes are lost",
         commands: &["request n1 campaign; stabilize; cut n2 n1; cut n3 n1; request n1 propose a; stabilize"],
-        ..SAME_LEADER
+        ..COMMANDS
     },
     Schedule {
         description: "a follower misses the last command",
         commands: &["request n1 campaign; stabilize; cut n3; request n1 propose a; stabilize"],
-        ..SAME_LEADER
+        ..COMMANDS
     },
     Schedule {
         description: "a follower has a gap, and its first attempt to catch up is lost",
@@ -125,7 +121,7 @@ pub(crate) const LOG: &[Schedule] = &[
             "request n1 campaign; stabilize; cut n3; request n1 propose a; stabilize",
             "heal n1 n3; request n1 propose b; stabilize; fire n1 Heartbeat; stabilize",
         ],
-        ..SAME_LEADER
+        ..COMMANDS
     },
     Schedule {
         description: "a follower restarts",
@@ -133,20 +129,20 @@ pub(crate) const LOG: &[Schedule] = &[
             "request n1 campaign; stabilize; request n1 propose a; stabilize",
             "crash n2; restart n2; crash n3; request n1 propose b",
         ],
-        ..SAME_LEADER
+        ..COMMANDS
     },
     Schedule {
         description: "a timeout starts the first election, with two nodes down",
         nodes: 5,
         commands: &["crash n1; crash n2; request n5 propose a"],
-        ..ELECTION
+        ..COMMANDS
     },
     Schedule {
         description: "every node's first election loses its messages",
         commands: &[
             "cut n1; cut n2; cut n3; fire n1 Election; fire n2 Election; fire n3 Election; request n1 propose a",
         ],
-        ..ELECTION
+        ..COMMANDS
     },
     Schedule {
         description: "a timeout starts a failover that leaves a hole",
@@ -155,7 +151,7 @@ pub(crate) const LOG: &[Schedule] = &[
             "request n1 campaign; stabilize; cut n1 n2; cut n1 n3; request n1 propose a",
             "heal n1 n2; request n1 propose b; stabilize; crash n1",
         ],
-        ..ELECTION
+        ..COMMANDS
     },
     Schedule {
         description: "a new leader has missed chosen commands",
@@ -163,7 +159,7 @@ pub(crate) const LOG: &[Schedule] = &[
             "request n1 campaign; stabilize; cut n3; request n1 propose a; request n1 propose b; stabilize",
             "fire n1 Heartbeat; stabilize; crash n1; heal; request n3 campaign; stabilize; request n3 propose c",
         ],
-        ..ELECTION
+        ..COMMANDS
     },
     Schedule {
         description: "a replaced leader returns, and its successor crashes",
@@ -171,6 +167,6 @@ pub(crate) const LOG: &[Schedule] = &[
             "request n1 campaign; stabilize; cut n1; request n1 propose a",
             "request n2 campaign; stabilize; request n2 propose b; stabilize; crash n2",
         ],
-        ..ELECTION
+        ..COMMANDS
     },
 ];

@@ -40,7 +40,8 @@ const EDITS: &[[&str; 5]] = &[
         "reported.as_ref().map(|vote| vote.ballot) > highest.as_ref().map(|vote| vote.ballot)", "reported.is_some()",
         "violated: ChosenStaysChosen"],
     ["basic", "paxos-proposer/src/single.rs", "out.persist(Record::Round(ballot));", "", "violated: OneValuePerBallot"],
-    ["basic", "paxos-acceptor/src/single.rs", "vote.ballot < *promised", "false", "panicked: PromisesOnlyGrow"],
+    ["basic", "paxos-acceptor/src/single.rs", "vote.ballot < *promised", "false",
+        "note: n2 promised b1.2; later, n2 voted for `a` in s0, in ballot b1.1"],
     ["basic", "paxos-acceptor/src/single.rs", "vote.ballot < *promised", "vote.ballot <= *promised",
         "stalled: n1, n2 and n3 are still waiting"],
     ["basic", "paxos-proposer/src/single.rs", "Stage::Idle => self.open(out)", "Stage::Idle => {}",
@@ -64,17 +65,35 @@ const EDITS: &[[&str; 5]] = &[
         "stalled: n3 is still waiting to learn `a`"],
     ["small", "paxos-small/src/replica.rs", "Event::Start => out.set_timer(Timer::Election)", "Event::Start => {}",
         "a timeout starts the first election"],
+    ["basic", "paxos-learner/src/single.rs", "if !others.is_empty() {", "if false {", "stalled: n2 and n3 are still waiting"],
+    ["multi", "paxos-acceptor/src/multi.rs", "ballot < *promised) {\n            refuse(", "ballot < *promised && false) {\n refuse(",
+        "promised b1.2; later, n"],
+    ["multi", "paxos-multi/src/reads.rs", "if !self.serves() {", "if self.leads().is_none() {", "violated: FreshReads"],
+    ["basic", "paxos-learner/src/single.rs", "self.quorums.is_phase2(*voters)",
+        "2 * voters.len() >= self.quorums.members().len()", "violated: OnlyChosenIsLearned"],
+    ["small", "paxos-small/src/replica.rs", "self.quorums.is_phase2(voters.with(from))",
+        "2 * voters.with(from).len() >= self.nodes.len()", "violated: OnlyChosenIsLearned"],
 ];
 
 /// These runs fail before any message has reached another node, so their diagrams have no arrows.
 const VERDICTS_WITHOUT_ARROWS: &[&str] =
     &["and no timer is pending", "violated: DurableBeforeVote", "a timeout starts the first election"];
 
-/// Edits in the same format that cost only extra rounds, and must pass.
+/// Edits in the same format that change only the number of rounds, and must pass.
 #[rustfmt::skip]
 const HARMLESS_EDITS: &[[&str; 5]] = &[
     ["basic", "paxos-proposer/src/single.rs", "self.opened.max(self.outbid), self.id", "self.opened, self.id", ""],
     ["multi", "paxos-acceptor/src/multi/pages.rs", "PAGE: usize = 8", "PAGE: usize = 1", ""],
+    // The leader runs phase 1 again instead of retransmitting a proposal.
+    ["small", "paxos-small/src/replica.rs", "Event::Timeout(Timer::Heartbeat) =>",
+        "Event::Timeout(Timer::Heartbeat) if self.lead.as_ref().is_some_and(|lead| !lead.open.is_empty()) => \
+         self.campaign(out), Event::Timeout(Timer::Heartbeat) =>", ""],
+    // No ballot is lower than b1.1, so it can skip phase 1.
+    ["basic", "paxos-proposer/src/single.rs", "out.send_after_sync(self.quorums.members(), Message::Prepare { ballot });",
+        "if let (1, NodeId(1), PendingRequest::Propose(value)) = (ballot.round, ballot.node, &self.pending) { \
+         self.stage = Stage::Proposing { elected_by: self.quorums.members() }; \
+         out.send_after_sync(self.quorums.members(), Message::Accept { ballot, value: value.clone() }); \
+         } else { out.send_after_sync(self.quorums.members(), Message::Prepare { ballot }); }", ""],
 ];
 
 #[test]
@@ -106,8 +125,24 @@ fn each_edit_to_a_role_gets_the_right_verdict() {
         assert_eq!(errors.contains("├──────▶│"), !VERDICTS_WITHOUT_ARROWS.contains(verdict), "{errors}");
 
         assert!(output.status.code() == Some(1) && errors.contains(verdict), "without `{old}`: {errors}");
+        assert!(!errors.contains("checkpoint"), "no run has a checkpoint to blame: {errors}");
+        assert_eq!(errors.contains("ends with `held`"), errors.contains("\nstalled: "), "{errors}");
+        if errors.contains("violated: ChosenStaysChosen") {
+            assert_voters_are_drawn(&errors);
+        }
         assert!(Script::parse(&String::from_utf8_lossy(&output.stdout)).unwrap().has_commands());
     }
+}
+
+/// Checks that the diagram has a row for each vote that, according to the note, chose a value.
+fn assert_voters_are_drawn(errors: &str) {
+    let (_, note) = errors.split_once(" was chosen in s").unwrap();
+    let (ballot, voters) = note.split_once("in ballot ").unwrap().1.split_once(", by ").unwrap();
+    let voters = voters.split_once(';').unwrap().0;
+
+    let vote = format!("Accepted {ballot}");
+    let row_count = errors.lines().filter(|line| line.contains(&vote)).count();
+    assert!(row_count >= voters.split([',', ' ']).filter(|word| word.starts_with('n')).count(), "{errors}");
 }
 
 fn copy_sources(from: &Path, to: &Path) {
