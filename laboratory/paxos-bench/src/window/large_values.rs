@@ -1,0 +1,56 @@
+//! Shortens the simulations that would otherwise spend most of their time and memory on copying large values.
+
+use paxos_catalogue::Protocol;
+
+use super::{ExplicitSettings, MAX_ESTIMATE, MIN_LENGTH_IN_LATENCIES, MIN_OPERATIONS_FOR_P99, round_up};
+use crate::{Fault, Setting, Time};
+
+impl Setting {
+    /// Shortens a run that would write more than [`SUFFICIENT_BYTES`], because every byte costs CPU time. The run keeps
+    /// the time that it needs for its faults and its message loss.
+    pub(super) fn shortened_for_large_values(self, explicit: ExplicitSettings) -> Self {
+        // There is no estimate for the time that a slow node or link needs for a value.
+        let is_slowdown =
+            |(_, fault): &(Time, Fault)| matches!(fault, Fault::Slow(..) | Fault::SlowDisk(..) | Fault::SlowLink(..));
+        let can_estimate = !self.faults.iter().any(is_slowdown) && !self.is_counted();
+        let Some(protocol) = explicit.protocol.filter(|_| can_estimate) else { return self };
+
+        let min_operations = if self.is_open_loop() {
+            2.0 * MIN_OPERATIONS_FOR_P99 as f64
+        } else {
+            (2 * MIN_LENGTH_IN_LATENCIES) as f64 * self.workload.clients as f64
+        };
+        let operations = (SUFFICIENT_BYTES / self.workload.payload.max(1) as f64).max(min_operations);
+        let length_for_load = (operations * self.operation_interval(protocol)).min(MAX_ESTIMATE as f64) as Time;
+        let length_for_delays = 2 * MIN_LENGTH_IN_LATENCIES * self.latency_without_values();
+        // A lost value has to be sent again, which the estimate leaves out.
+        let length_for_loss = if self.has_loss() { self.length_for_loss().max(2 * length_for_load) } else { 0 };
+        let last_fault = self.faults.iter().map(|(at, _)| *at).max();
+        let length_for_faults =
+            last_fault.map_or(0, |at| (at + 2 * self.estimated_failover_time()).saturating_sub(self.warm_up));
+
+        let max_length = round_up(length_for_load.max(length_for_delays).max(length_for_loss).max(length_for_faults));
+        if max_length >= self.length {
+            return self;
+        }
+
+        // The faults have been scheduled relative to the warm-up.
+        let keeps_warm_up = explicit.warm_up || !self.faults.is_empty();
+        let warm_up = if keeps_warm_up { self.warm_up } else { self.warm_up.min(round_up(max_length / 5)) };
+        let length = if explicit.length { self.length } else { max_length };
+        Self { warm_up, length, ..self }
+    }
+
+    /// Shortens a trial run that would write more than [`SUFFICIENT_BYTES`], to about a third. A row can have several
+    /// trials, and each only has to reveal a large change.
+    pub(crate) fn shorten_trial_with_large_values(&mut self, protocol: Protocol) {
+        let bytes = self.estimated_operations(protocol) * self.workload.payload as f64;
+        if self.faults.is_empty() && !self.has_loss() && !self.is_counted() && bytes > SUFFICIENT_BYTES {
+            self.warm_up /= 2;
+            self.length /= 3;
+        }
+    }
+}
+
+/// With large values, a measurement ends once it has written about this many bytes and has enough operations.
+const SUFFICIENT_BYTES: f64 = 100e6;
