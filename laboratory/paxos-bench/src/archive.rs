@@ -73,6 +73,20 @@ impl Archive {
         let is_compatible = |saved: &Results| saved.program == results.program && saved.backend == results.backend;
         let Some(saved_results) = self.read(scenario).ok().flatten().filter(is_compatible) else { return };
 
+        let has_same_overrides = saved_results.overrides() == results.overrides();
+
+        // Continue with the longer measurement if an earlier command found a point's first one to be too short.
+        for point in results.points.iter_mut().filter(|_| has_same_overrides) {
+            let is_lengthened = |saved: &&Measured| {
+                saved.cell.contender.name == point.cell.contender.name
+                    && saved.first_setting.as_ref() == Some(&point.cell.setting)
+            };
+            if let Some(saved) = saved_results.points.iter().find(is_lengthened) {
+                point.cell.setting = saved.cell.setting.clone();
+                point.first_setting.clone_from(&saved.first_setting);
+            }
+        }
+
         let find_saved =
             |point: &Measured| saved_results.points.iter().find(|other| other.cell.is_equivalent_to(&point.cell));
         let is_complete = |point: &Measured| {
@@ -82,12 +96,11 @@ impl Archive {
             return;
         }
 
-        // Which trials run depends on the settings that the user specified, even if the points are the same.
-        let has_same_trials = saved_results.overrides() == results.overrides();
         for point in &mut results.points {
             let saved = find_saved(point);
             point.runs = saved.map(|saved| saved.runs.clone()).unwrap_or_default();
-            if let Some(saved) = saved.filter(|_| has_same_trials) {
+            // Which trials run depends on the settings that the user specified, even if the points are the same.
+            if let Some(saved) = saved.filter(|_| has_same_overrides) {
                 point.gains.clone_from(&saved.gains);
                 point.choices.clone_from(&saved.choices);
                 point.lacks_trials = saved.lacks_trials;

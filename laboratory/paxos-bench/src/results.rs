@@ -1,6 +1,8 @@
 //! Runs a scenario's points and holds their results. A *point* is one protocol with one setting (a [`Cell`]), and is
 //! run once per seed.
 
+mod lengthening;
+
 use std::{
     collections::BTreeSet,
     fs,
@@ -16,8 +18,8 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Arrivals, Backend, Cell, Estimate, Fault, Metric, Run, Statistic, change::key_of, memory::max_parallel_runs,
-    statistics::estimate,
+    Arrivals, Backend, Cell, Estimate, Fault, Metric, Run, Setting, Statistic, change::key_of,
+    memory::max_parallel_runs, statistics::estimate,
 };
 
 /// A point of a scenario, together with its runs.
@@ -45,6 +47,9 @@ pub struct Measured {
     /// The seeds that the latest command requested for this point. `None` in results from version 0.11.0 and earlier.
     #[serde(default)]
     pub(crate) requested_seeds: Option<Range<u64>>,
+    /// The setting with which the point was first run, if its measurement was too short and has been lengthened.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) first_setting: Option<Setting>,
 }
 
 /// The reason why a point has no results or too few runs.
@@ -165,6 +170,7 @@ impl Results {
                 choices: Vec::new(),
                 lacks_trials: false,
                 requested_seeds: Some(0..seeds),
+                first_setting: None,
             }
         };
 
@@ -181,6 +187,9 @@ impl Results {
     ///
     /// A `--quick` simulation of rising request rates, without overrides, instead measures one rate after another. It
     /// removes the points that follow a curve's first overloaded point, because they only build longer queues.
+    ///
+    /// If the length was derived from the user's overrides and turns out to be too short, the point is run again with a
+    /// longer one.
     pub fn measure(&mut self, seeds: Range<u64>, stop: &AtomicBool, progress: &(dyn Fn() + Sync)) {
         for point in &mut self.points {
             point.requested_seeds = Some(seeds.clone());
@@ -194,14 +203,10 @@ impl Results {
                 }
             }
         } else {
-            self.run_cells(&|_| true, seeds, stop, progress);
+            self.run_cells(&|_| true, seeds.clone(), stop, progress);
         }
 
-        for point in &mut self.points {
-            if point.holds() {
-                point.missing = point.cell.setting.check_runs(&point.all_runs()).err().map(Missing::Failed);
-            }
-        }
+        self.check_lengths(&seeds, stop);
     }
 
     /// Gives more runs to the points of a `--quick` simulation in which a leader crashes or all links lose messages,

@@ -1,7 +1,9 @@
 //! Checks that a measurement is long enough, and finds a better length if it isn't.
 
-use super::{LENGTH_IN_LATENCIES, MIN_LENGTH_IN_LATENCIES, format_time, round_up};
-use crate::{Arrivals, MILLISECOND, Run, Setting, Time, mean_of};
+use paxos_catalogue::Protocol;
+
+use super::{ExplicitSettings, LENGTH_IN_LATENCIES, MIN_LENGTH_IN_LATENCIES, format_time, round_up};
+use crate::{Arrivals, MILLISECOND, Metric, Run, SECOND, Setting, Time, mean_of, median};
 
 impl Setting {
     /// Rejects a measurement that ends before the nodes can have recovered from the last failure.
@@ -28,7 +30,7 @@ impl Setting {
             return Err(format!("no operation started during the measurement: {advice}"));
         }
 
-        let mean_latency = (mean_of(|run| &run.from_sending)(runs) * MILLISECOND as f64) as Time;
+        let mean_latency = mean_latency(runs);
         let boundary_error = match self.workload.arrivals {
             // An outage slows operations down, but that is what the run is measuring.
             _ if self.last_failure().is_some() => 0,
@@ -48,4 +50,45 @@ impl Setting {
             "{length} is too short to measure operations that take {mean_latency}: use --set length={required_length}"
         ))
     }
+
+    /// Returns this setting with a measurement that is long enough for the operations in `runs`, which
+    /// [`check_runs`](Self::check_runs) has rejected.
+    pub(crate) fn lengthened(&self, runs: &[&Run], explicit: ExplicitSettings) -> Self {
+        // If no operation both started and finished, all that is known is that they take longer than the measurement.
+        let latency = mean_latency(runs);
+        let latency = if latency == 0 { self.length } else { latency };
+
+        // The faults have been scheduled relative to the warm-up.
+        let keeps_warm_up = explicit.warm_up || !self.faults.is_empty();
+        let warm_up = if keeps_warm_up { self.warm_up } else { self.warm_up.max(round_up(2 * latency)) };
+        let length = round_up((2 * MIN_LENGTH_IN_LATENCIES * latency).max(2 * self.length));
+        Self { warm_up, length, ..self.clone() }
+    }
+
+    /// Rejects a run that wouldn't fit in memory or would take minutes, judging by the throughput in the shorter `runs`.
+    /// A simulation is judged by its work instead of a clock, so that every machine makes the same decision.
+    pub(crate) fn check_cost(&self, protocol: Protocol, runs: &[&Run], is_real: bool) -> Result<(), String> {
+        let duration = self.warm_up + self.length;
+        let operations = median(Metric::Answered)(runs) * duration as f64 / SECOND as f64;
+
+        let takes_minutes = if is_real {
+            duration > MAX_REAL_DURATION
+        } else {
+            operations > MAX_SIMULATED_OPERATIONS || operations * self.workload.payload as f64 > MAX_SIMULATED_BYTES
+        };
+        if takes_minutes {
+            return Err("it would take minutes".into());
+        }
+        if is_real { Ok(()) } else { self.check_memory(protocol, operations) }
+    }
 }
+
+/// Returns the mean time from sending a request to its response, or 0 if there was no response.
+fn mean_latency(runs: &[&Run]) -> Time {
+    (mean_of(|run| &run.from_sending)(runs) * MILLISECOND as f64) as Time
+}
+
+// A run is repeated with a longer measurement only within these limits.
+const MAX_REAL_DURATION: Time = 120 * SECOND;
+const MAX_SIMULATED_OPERATIONS: f64 = 500_000.0;
+const MAX_SIMULATED_BYTES: f64 = 10e9;

@@ -43,10 +43,17 @@ impl Setting {
         with_slow_nodes.max(with_flaws).min(MAX_ESTIMATE as f64) as Time
     }
 
-    /// Returns the [estimated latency](Self::estimated_latency) that the operations would have with empty values.
-    pub(super) fn latency_without_values(&self) -> Time {
+    /// Returns the [estimated latency](Self::estimated_latency) that the operations would have if their values took no
+    /// time to copy and send.
+    pub(super) fn latency_without_values(&self, protocol: Protocol) -> Time {
         let mut without_values = self.clone();
         without_values.workload.payload = 0;
+
+        // A log's batches are also limited in bytes, so large values need more rounds.
+        if protocol.has_log() {
+            let values_per_batch = (paxos_kv::Options::default().batch_bytes - 1) / self.workload.payload.max(1);
+            without_values.batch = values_per_batch.clamp(1, self.batch);
+        }
         without_values.estimated_latency()
     }
 
@@ -95,7 +102,7 @@ impl Setting {
     /// latency, or by the busiest node.
     pub(super) fn operation_interval(&self, protocol: Protocol) -> f64 {
         let clients = self.workload.clients as f64;
-        let latency = self.latency_without_values() as f64;
+        let latency = self.latency_without_values(protocol) as f64;
         let interval_of_clients = match self.workload.arrivals {
             Arrivals::Poisson(rate) | Arrivals::Constant(rate) => (SECOND as f64 / rate).max(latency / clients),
             _ => latency * self.retry_factor(protocol) as f64 / clients,

@@ -22,7 +22,8 @@ impl Setting {
         };
         let operations = (SUFFICIENT_BYTES / self.workload.payload.max(1) as f64).max(min_operations);
         let length_for_load = (operations * self.operation_interval(protocol)).min(MAX_ESTIMATE as f64) as Time;
-        let length_for_delays = 2 * MIN_LENGTH_IN_LATENCIES * self.latency_without_values();
+        let length_for_delays =
+            MIN_LENGTH_IN_LATENCIES * self.estimated_latency().max(2 * self.latency_without_values(protocol));
         // A lost value has to be sent again, which the estimate leaves out.
         let length_for_loss = if self.has_loss() { self.length_for_loss().max(2 * length_for_load) } else { 0 };
         let last_fault = self.faults.iter().map(|(at, _)| *at).max();

@@ -13,6 +13,7 @@ mod interrupted;
 mod memory;
 mod presentation;
 mod scenarios;
+mod short_runs;
 mod status;
 
 use std::sync::atomic::AtomicBool;

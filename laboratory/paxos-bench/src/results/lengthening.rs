@@ -1,0 +1,64 @@
+//! Repeats the points whose measurement turns out to be too short. The benchmark derives a length from an estimate of
+//! the latency, and a wrong estimate shouldn't cost the user a result.
+
+use std::{ops::Range, sync::atomic::AtomicBool};
+
+use super::{Measured, Missing, Results};
+use crate::window::{ExplicitSettings, format_time};
+
+impl Results {
+    /// Marks the points whose measurement is too short as failed, unless repeating these `seeds` with a longer one
+    /// gives a result. A length that the user has set is never changed.
+    pub(super) fn check_lengths(&mut self, seeds: &Range<u64>, stop: &AtomicBool) {
+        let is_overridden = |key| self.overridden_keys().contains(&key);
+        let explicit = ExplicitSettings { warm_up: is_overridden("warm_up"), ..ExplicitSettings::default() };
+        let keeps_keys = self.backend.is_real() || is_overridden("workload.keys") || is_overridden("workload");
+        let is_derived = !self.overrides().is_empty() && !is_overridden("length");
+        let is_real = self.backend.is_real();
+
+        for repetition in 0..=MAX_REPETITIONS {
+            let mut is_any_lengthened = false;
+            for point in self.points.iter_mut().filter(|point| point.holds()) {
+                let Err(mut reason) = point.cell.setting.check_runs(&point.all_runs()) else { continue };
+
+                if is_derived && repetition < MAX_REPETITIONS && !point.cell.setting.is_counted() {
+                    let Err(obstacle) = point.lengthen(explicit, keeps_keys, is_real) else {
+                        is_any_lengthened = true;
+                        continue;
+                    };
+                    reason = format!("{reason} ({obstacle})");
+                }
+                point.missing = Some(Missing::Failed(reason));
+            }
+
+            if !is_any_lengthened {
+                return;
+            }
+            self.run_cells(&|_| true, seeds.clone(), stop, &|| {});
+        }
+    }
+}
+
+impl Measured {
+    /// Discards the runs and lengthens the measurement, or says why a longer run isn't practical.
+    fn lengthen(&mut self, explicit: ExplicitSettings, keeps_keys: bool, is_real: bool) -> Result<(), String> {
+        let protocol = self.cell.contender.protocol;
+        let runs = self.all_runs();
+
+        let mut longer = self.cell.setting.lengthened(&runs, explicit);
+        if !keeps_keys {
+            longer = longer.with_keys_that_fit(protocol).unwrap_or(longer);
+        }
+        longer.check_cost(protocol, &runs, is_real).map_err(|reason| {
+            format!("the run wasn't repeated with a length of {}, because {reason}", format_time(longer.length))
+        })?;
+
+        let previous = std::mem::replace(&mut self.cell.setting, longer);
+        self.first_setting.get_or_insert(previous);
+        self.runs.clear();
+        Ok(())
+    }
+}
+
+/// Longer runs can reveal a still higher latency, so one repetition isn't always enough.
+const MAX_REPETITIONS: usize = 3;
