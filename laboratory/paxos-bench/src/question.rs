@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use self::names::{OverriddenPoint, differing_fields, name_by_settings};
 use crate::{
-    Cell, Effort, Flaw, Scenario, Setting, Time, change::key_of, leader::BEST_LEADER, window::ExplicitSettings,
+    Backend, Cell, Effort, Flaw, Scenario, Setting, Time, change::key_of, leader::BEST_LEADER, window::ExplicitSettings,
 };
 
 /// A user's overrides to a scenario.
@@ -65,6 +65,16 @@ impl Question {
     ///
     /// Returns a message for the user if an override is invalid.
     pub fn points(&self, scenario: &Scenario, cells: Vec<Cell>) -> Result<Vec<Cell>, String> {
+        self.points_on(&Backend::Simulator, scenario, cells)
+    }
+
+    /// Like [`points`](Self::points), but only simulated points are reduced to save memory.
+    pub(crate) fn points_on(
+        &self,
+        backend: &Backend,
+        scenario: &Scenario,
+        cells: Vec<Cell>,
+    ) -> Result<Vec<Cell>, String> {
         if *self == Self::default() {
             return Ok(cells);
         }
@@ -84,7 +94,7 @@ impl Question {
                 }
 
                 let fields = flatten_fields(&overridden);
-                let cell = Cell { setting: self.adapt_setting(overridden, cell), ..cell.clone() };
+                let cell = Cell { setting: self.adapt_setting(overridden, cell, backend), ..cell.clone() };
                 points.push(OverriddenPoint { cell, fields, combination: combination.clone() });
             }
 
@@ -111,7 +121,8 @@ impl Question {
     }
 
     /// Adapts a point's faults, numbers of clients and keys, and run length to its `changed` setting.
-    fn adapt_setting(&self, mut changed: Setting, Cell { setting: original, contender, .. }: &Cell) -> Setting {
+    fn adapt_setting(&self, mut changed: Setting, cell: &Cell, backend: &Backend) -> Setting {
+        let Cell { setting: original, contender, .. } = cell;
         let explicit = ExplicitSettings { protocol: Some(contender.protocol), ..self.explicit_settings() };
 
         // A scenario's faults target either its leader or a follower, so they move with the leader. They are at the end
@@ -132,10 +143,15 @@ impl Question {
         }
 
         let scaled = changed.with_scaled_window(original, explicit);
-        if self.is_overridden("workload.keys") || self.is_overridden("workload") {
+        if backend.is_real() {
             return scaled;
         }
-        scaled.with_keys_that_fit(contender.protocol).unwrap_or(scaled)
+
+        let shortened = scaled.shortened_for_large_values(contender.protocol, explicit);
+        if self.is_overridden("workload.keys") || self.is_overridden("workload") {
+            return shortened;
+        }
+        shortened.with_keys_that_fit(contender.protocol).unwrap_or(shortened)
     }
 
     /// Returns whether the user has overridden the setting with this key.

@@ -290,10 +290,6 @@ impl Runner for RealRunner<'_> {
         self.stop
     }
 
-    fn protocol(&self) -> Protocol {
-        self.protocol
-    }
-
     fn now(&self) -> Time {
         self.started_at.elapsed().as_nanos() as Time
     }

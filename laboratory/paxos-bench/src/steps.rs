@@ -21,7 +21,6 @@ use std::{
     time::Duration,
 };
 
-use paxos_catalogue::Protocol;
 use paxos_judge::Call;
 use paxos_kv::{Ask, Status};
 use paxos_process::{NodeId, NodeSet};
@@ -47,8 +46,10 @@ pub(crate) trait Runner {
     /// Returns the flag that interrupts the run.
     fn stop_flag(&self) -> &AtomicBool;
 
-    /// Returns the protocol that the nodes run.
-    fn protocol(&self) -> Protocol;
+    /// Rejects a run that won't fit in memory if it has this many operations. Only the simulator has an estimate.
+    fn check_memory(&self, _: &Setting, _operations: f64) -> Result<(), String> {
+        Ok(())
+    }
 
     /// Returns the time since the start of the run.
     fn now(&self) -> Time;
@@ -235,7 +236,7 @@ fn run_while_memory_suffices<R: Runner>(runner: &mut R, setting: &Setting) -> Re
     while runner.run_until(remaining, Clients::is_memory_check_due)? {
         let elapsed = (runner.now() - start).clamp(1, duration);
         let operations_so_far = runner.clients().start_memory_check() as f64;
-        setting.check_memory(runner.protocol(), operations_so_far * duration as f64 / elapsed as f64)?;
+        runner.check_memory(setting, operations_so_far * duration as f64 / elapsed as f64)?;
         remaining = duration - elapsed;
     }
     Ok(())

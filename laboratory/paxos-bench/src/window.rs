@@ -78,8 +78,7 @@ impl Setting {
 
         let min_length = adjusted.min_length(length_in_latencies, latency_with_retries);
         let length = (original.length * stretch).max(round_up(min_length));
-        let scaled = if explicit.length { adjusted } else { Self { length, ..adjusted } };
-        scaled.shortened_for_large_values(explicit)
+        if explicit.length { adjusted } else { Self { length, ..adjusted } }
     }
 
     fn has_loss(&self) -> bool {

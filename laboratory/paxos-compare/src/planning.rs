@@ -10,7 +10,7 @@ use std::{
 use anyhow::Context as _;
 use clap::ValueEnum as _;
 use paxos_bench::{
-    Archive, Backend, Cell, Contender, Effort, Experiment, Processes, Results, Scenario, changed_points, scenarios,
+    Archive, Backend, Cell, Contender, Effort, Experiment, Processes, Results, Scenario, changed_points_on, scenarios,
 };
 use paxos_quick::{
     flags::bench::{Environment, ScenarioOptions},
@@ -75,13 +75,14 @@ fn select_backend(options: &ScenarioOptions, scenario: &Scenario) -> anyhow::Res
 /// Returns the scenario's points with the user's `--set` and `--schedule` options applied. An error describes invalid
 /// user input.
 fn build_points(
+    backend: &Backend,
     options: &ScenarioOptions,
     scenario: &Scenario,
     protocols: Option<&[&'static Contender]>,
 ) -> Result<Vec<Cell>, String> {
     let effort = if options.quick { Effort::Quick } else { Effort::Full };
     let cells = protocols.map_or_else(|| scenario.cells(effort), |protocols| scenario.cells_of(effort, protocols));
-    changed_points((scenario, cells), &options.changes, options.faults.as_deref(), &on_stderr)
+    changed_points_on(backend, (scenario, cells), &options.changes, options.faults.as_deref(), &on_stderr)
 }
 
 /// Whether the user has left alone everything that the scenario's expected results depend on.
@@ -99,7 +100,7 @@ pub(super) fn plan(
     protocols: Option<&[&'static Contender]>,
 ) -> anyhow::Result<Plan> {
     let backend = select_backend(options, scenario)?;
-    let cells = build_points(options, scenario, protocols).map_err(invalid)?;
+    let cells = build_points(&backend, options, scenario, protocols).map_err(invalid)?;
 
     // With --quick, each point gets only a few runs. On real nodes, so few runs depend too much on the machine's other
     // programs, so the expected results aren't checked.

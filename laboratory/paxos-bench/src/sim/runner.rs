@@ -252,8 +252,8 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Runner for Simulation<'_, P, M> {
         self.stop
     }
 
-    fn protocol(&self) -> Protocol {
-        self.contender.protocol
+    fn check_memory(&self, setting: &Setting, operations: f64) -> Result<(), String> {
+        setting.check_memory(self.contender.protocol, operations)
     }
 
     fn now(&self) -> Time {

@@ -6,14 +6,28 @@ use super::{ExplicitSettings, MAX_ESTIMATE, MIN_LENGTH_IN_LATENCIES, MIN_OPERATI
 use crate::{Fault, Setting, Time};
 
 impl Setting {
-    /// Shortens a run that would write more than [`SUFFICIENT_BYTES`], because every byte costs CPU time. The run keeps
-    /// the time that it needs for its faults and its message loss.
-    pub(super) fn shortened_for_large_values(self, explicit: ExplicitSettings) -> Self {
+    /// Shortens a run that would write more than [`SUFFICIENT_BYTES`], because every byte costs CPU time.
+    pub(crate) fn shortened_for_large_values(self, protocol: Protocol, explicit: ExplicitSettings) -> Self {
+        let Some(max_length) = self.length_for_large_values(protocol).filter(|length| *length < self.length) else {
+            return self;
+        };
+
+        // The faults have been scheduled relative to the warm-up.
+        let keeps_warm_up = explicit.warm_up || !self.faults.is_empty();
+        let warm_up = if keeps_warm_up { self.warm_up } else { self.warm_up.min(round_up(max_length / 5)) };
+        let length = if explicit.length { self.length } else { max_length };
+        Self { warm_up, length, ..self }
+    }
+
+    /// Returns the length at which a run has written [`SUFFICIENT_BYTES`] and has had the time that it needs for its
+    /// faults and its message loss, or `None` if that can't be estimated.
+    fn length_for_large_values(&self, protocol: Protocol) -> Option<Time> {
         // There is no estimate for the time that a slow node or link needs for a value.
         let is_slowdown =
             |(_, fault): &(Time, Fault)| matches!(fault, Fault::Slow(..) | Fault::SlowDisk(..) | Fault::SlowLink(..));
-        let can_estimate = !self.faults.iter().any(is_slowdown) && !self.is_counted();
-        let Some(protocol) = explicit.protocol.filter(|_| can_estimate) else { return self };
+        if self.faults.iter().any(is_slowdown) || self.is_counted() {
+            return None;
+        }
 
         let min_operations = if self.is_open_loop() {
             2.0 * MIN_OPERATIONS_FOR_P99 as f64
@@ -30,16 +44,7 @@ impl Setting {
         let length_for_faults =
             last_fault.map_or(0, |at| (at + 2 * self.estimated_failover_time()).saturating_sub(self.warm_up));
 
-        let max_length = round_up(length_for_load.max(length_for_delays).max(length_for_loss).max(length_for_faults));
-        if max_length >= self.length {
-            return self;
-        }
-
-        // The faults have been scheduled relative to the warm-up.
-        let keeps_warm_up = explicit.warm_up || !self.faults.is_empty();
-        let warm_up = if keeps_warm_up { self.warm_up } else { self.warm_up.min(round_up(max_length / 5)) };
-        let length = if explicit.length { self.length } else { max_length };
-        Self { warm_up, length, ..self }
+        Some(round_up(length_for_load.max(length_for_delays).max(length_for_loss).max(length_for_faults)))
     }
 
     /// Shortens a trial run that would write more than [`SUFFICIENT_BYTES`], to about a third. A row can have several

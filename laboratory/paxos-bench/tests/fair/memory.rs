@@ -1,6 +1,8 @@
 //! Tests the limits that keep a run within the machine's memory.
 
-use paxos_bench::{Backend, Effort, Experiment, Results, SECOND, changed_points, contender, contenders, scenario};
+use paxos_bench::{
+    Backend, Effort, Experiment, Results, SECOND, changed_points, changed_points_on, contender, contenders, scenario,
+};
 
 use crate::{PARTIAL_SCENARIO, run_first_point, scenario_points, set_options};
 
@@ -91,4 +93,17 @@ fn the_invariants_are_still_checked_with_large_values() {
 
     let hasty = scenario_points("custom", "hasty", changes).remove(0);
     assert_eq!(Backend::Simulator.run(&hasty, 0).unwrap().verdict.agreement, Some(false));
+}
+
+#[test]
+fn real_nodes_are_not_subject_to_the_simulators_estimates() {
+    let on_real_nodes = |changes: &[&str]| {
+        let custom = scenario("custom").unwrap();
+        let cells = custom.cells_of(Effort::Quick, &[contender("epaxos").unwrap()]);
+        let changes: Vec<_> = changes.iter().map(ToString::to_string).collect();
+        changed_points_on(&Backend::Threads, (custom, cells), &changes, None, &|_| {}).unwrap().remove(0).setting
+    };
+
+    assert_eq!(on_real_nodes(&["clients=256", "length=80000s"]).length, 80_000 * SECOND);
+    assert_eq!(on_real_nodes(&["value=256KiB", "length=100s"]).workload.keys, 1_000);
 }
