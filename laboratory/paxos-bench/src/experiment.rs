@@ -102,25 +102,9 @@ impl Experiment {
         let timeouts = format!(
             "heartbeat interval {heartbeat}, minimum election timeout {election}, client timeout {client_timeout}"
         );
-        let keys = self.note_on_keys().unwrap_or_default();
-        (!overrides.is_empty()).then(|| format!("Changed: {overrides}. Warm-up {warm_up}{length}, {timeouts}.{keys}"))
-    }
-
-    /// Says if the number of keys was reduced so that the store fits in memory.
-    fn note_on_keys(&self) -> Option<String> {
-        let settings = self.results.points.iter().map(|point| &point.cell.setting);
-        let reduced = settings.filter(|setting| setting.workload.keys == setting.max_keys());
-        let smallest = reduced.min_by_key(|setting| setting.total_keys() as u64)?;
-        if self.results.overridden_keys().contains(&"workload.keys") {
-            return None;
-        }
-
-        let advice = if smallest.workload.private {
-            " (use --set workload.keys=N --set workload.private=true)"
-        } else {
-            ", which makes conflicts more likely (use --set workload.keys=N)"
-        };
-        Some(format!(" To save memory, runs use as few as {} keys{advice}.", smallest.total_keys()))
+        let adjustments: String = self.adjustments().iter().map(|sentence| format!(" {sentence}")).collect();
+        (!overrides.is_empty())
+            .then(|| format!("Changed: {overrides}. Warm-up {warm_up}{length}, {timeouts}.{adjustments}"))
     }
 
     /// Returns a hash of the protocols and settings of all points. Identical points give the same hash.

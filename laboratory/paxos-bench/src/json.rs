@@ -13,6 +13,7 @@ impl Experiment {
         json!({
             "scenario": self.scenario.name,
             "changed": self.changed(),
+            "adjustments": self.adjustments(),
             "where": self.results.backend.to_string(),
             "settings": format!("{:016x}", self.fingerprint()),
             "latency": if from_sending { "from when it was sent" } else { "from when it should have been sent" },

@@ -84,6 +84,7 @@ mod results;
 mod status;
 
 // Names, descriptions and warnings for the results.
+mod adjustments;
 mod choices;
 mod derived;
 mod limits;

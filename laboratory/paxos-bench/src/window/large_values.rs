@@ -19,6 +19,34 @@ impl Setting {
         Self { warm_up, length, ..self }
     }
 
+    /// Whether this setting's derived length was shortened. `scenario_length` is the length without any overrides.
+    pub(crate) fn has_shortened_length(&self, protocol: Protocol, scenario_length: Time) -> bool {
+        self.with_possible_keys().iter().any(|setting| {
+            let latency_with_retries = setting.retry_factor(protocol) * setting.estimated_latency();
+            let usual_length = setting.min_length(setting.length_in_latencies(protocol), latency_with_retries);
+            setting.length_for_large_values(protocol) == Some(self.length)
+                && self.length < round_up(usual_length).max(scenario_length)
+        })
+    }
+
+    /// Whether this setting's derived warm-up was shortened, given that the user has set its length.
+    pub(crate) fn has_shortened_warm_up(&self, protocol: Protocol) -> bool {
+        let is_shortened = |max_length| max_length < self.length && self.warm_up == round_up(max_length / 5);
+        let mut max_lengths =
+            self.with_possible_keys().map(|setting| setting.length_for_large_values(protocol)).into_iter();
+        self.faults.is_empty() && max_lengths.any(|max_length| max_length.is_some_and(is_shortened))
+    }
+
+    /// Returns the settings from which the times may have been derived. The keys are reduced afterwards, and the times
+    /// depend only on whether there were plenty of them.
+    fn with_possible_keys(&self) -> [Self; 2] {
+        let mut before_reduction = self.clone();
+        if self.workload.keys == self.max_keys() {
+            before_reduction.workload.keys = u64::from(u32::MAX);
+        }
+        [self.clone(), before_reduction]
+    }
+
     /// Returns the length at which a run has written [`SUFFICIENT_BYTES`] and has had the time that it needs for its
     /// faults and its message loss, or `None` if that can't be estimated.
     fn length_for_large_values(&self, protocol: Protocol) -> Option<Time> {

@@ -107,3 +107,32 @@ fn real_nodes_are_not_subject_to_the_simulators_estimates() {
     assert_eq!(on_real_nodes(&["clients=256", "length=80000s"]).length, 80_000 * SECOND);
     assert_eq!(on_real_nodes(&["value=256KiB", "length=100s"]).workload.keys, 1_000);
 }
+
+#[test]
+fn the_table_and_the_json_mention_exactly_the_runs_that_were_reduced() {
+    for protocol in ["multi", "basic", "cas", "epaxos"] {
+        for value in ["100", "16KiB", "128KiB", "256KiB"] {
+            for other_change in ["clients=16", "clients=64", "network=50ms", "rate=100", "disk=10ms", "length=10s"] {
+                let changes = format!("value={value} {other_change}");
+                let cells = scenario_points("custom", protocol, &changes);
+                let setting = cells[0].setting.clone();
+
+                // A point for real nodes is never reduced.
+                let custom = scenario("custom").unwrap();
+                let defaults = custom.cells_of(Effort::Quick, &[contender(protocol).unwrap()]);
+                let words: Vec<_> = changes.split(' ').map(String::from).collect();
+                let full = changed_points_on(&Backend::Threads, (custom, defaults), &words, None, &|_| {});
+                let full = full.unwrap().remove(0).setting;
+
+                let options = format!(" --quick{}", set_options(&changes));
+                let results = Results::new(cells, Backend::Simulator, 1, PARTIAL_SCENARIO, &options);
+                let experiment = Experiment::new(custom, results);
+                let is_shortened = setting.warm_up + setting.length < full.warm_up + full.length;
+                for text in [experiment.table(false), experiment.to_json(false)["adjustments"].to_string()] {
+                    assert_eq!(text.contains("shortened"), is_shortened, "{protocol} {changes}: {text}");
+                    assert_eq!(text.contains(" keys"), setting.workload.keys < full.workload.keys, "{changes}: {text}");
+                }
+            }
+        }
+    }
+}

@@ -29,8 +29,10 @@ fn the_estimate_allows_for_the_size_limit_of_a_batch() {
 fn a_derived_length_that_is_too_short_is_raised() {
     // In the shorter measurement, no operation starts at all.
     for length_ms in [1, 500] {
-        let point = measure(plan_with_length("network=50ms clients=2", length_ms)).results.points.remove(0);
+        let experiment = measure(plan_with_length("network=50ms clients=2", length_ms));
+        let point = &experiment.results.points[0];
         assert!(point.holds(), "{length_ms} ms: {}", point.why());
+        assert!(experiment.change().unwrap().contains("were repeated with a greater length"));
     }
 }
 
