@@ -166,6 +166,10 @@ impl Run {
         self.numbers[metric as usize]
     }
 
+    pub(crate) fn has_unanswered_operations(&self) -> bool {
+        self.number(Metric::Unanswered) > 0.0
+    }
+
     /// Whether no client received a response from `at` until the end of the measurement. `at` counts from the start of
     /// the measurement, and is rounded down to a tenth of a second.
     pub(crate) fn is_silent_from(&self, at: Time) -> bool {

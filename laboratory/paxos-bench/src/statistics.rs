@@ -154,6 +154,8 @@ fn mean_of_regions(runs: &[&Run], times: fn(&Run) -> &[Times]) -> f64 {
 /// - a percentile, such as `p99`, for that percentile of the latency;
 /// - `committed`, for the mean time until a command is chosen, averaged over the regions;
 /// - `mean`, or any unrecognised name, for the mean latency, averaged over the regions.
+///
+/// A latency is NaN if any operation got no response, because it would only show when the benchmark stopped waiting.
 pub fn statistic(name: &str) -> Number {
     let parse_metric = |name: &str| Metric::ALL.into_iter().find(|metric| metric.name() == name);
     let parse_percent = |name: &str| name.strip_prefix('p')?.parse().ok();
@@ -166,10 +168,14 @@ pub fn statistic(name: &str) -> Number {
     match (parse_metric(name), metric_and_percent, parse_percent(name)) {
         (Some(metric), ..) => Box::new(median(metric)),
         (_, Some((metric, percent)), _) => Box::new(percentile_over_runs(metric, percent)),
-        (.., Some(percent)) => Box::new(percentile(percent)),
+        (.., Some(percent)) => if_all_answered(percentile(percent)),
         _ if name == "committed" => Box::new(|runs| mean_of_regions(runs, |run| &run.places_until_chosen)),
-        _ => Box::new(|runs| mean_of_regions(runs, |run| &run.places)),
+        _ => if_all_answered(|runs| mean_of_regions(runs, |run| &run.places)),
     }
+}
+
+fn if_all_answered(latency: impl Fn(&[&Run]) -> f64 + 'static) -> Number {
+    Box::new(move |runs| if runs.iter().any(|run| run.has_unanswered_operations()) { f64::NAN } else { latency(runs) })
 }
 
 /// The number of bootstrap samples for an interval. Fewer are used above 100 runs, because each sample takes longer.

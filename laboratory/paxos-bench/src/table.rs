@@ -2,7 +2,7 @@
 //! is a *point*: one protocol with one setting.
 
 use crate::{
-    Estimate, Experiment, Fault, Measured, Metric, Region, mean_of, median, numbers::group_digits, percentile_of,
+    Estimate, Experiment, Fault, Measured, Metric, Region, Run, mean_of, median, numbers::group_digits, percentile_of,
     scope::Scope, statistic, warnings::Warning,
 };
 
@@ -18,7 +18,7 @@ impl Measured {
 
     /// Returns the mean latency, in milliseconds, of each region that had operations.
     pub(crate) fn region_latencies(&self) -> Vec<(Region, f64)> {
-        if !self.holds() {
+        if !self.holds() || self.has_unanswered_operations() {
             return Vec::new();
         }
 
@@ -48,7 +48,13 @@ impl Measured {
     pub(crate) fn is_overloaded(&self) -> bool {
         let is_late = self.number(&median(Metric::InTime)) < MIN_IN_TIME_PERCENT;
         // If no operation had to wait for a client, the late ones are late only because the measurement is short.
-        self.cell.setting.is_open_loop() && is_late && self.waits_for_clients() && !self.stays_down()
+        let has_backlog = self.has_unanswered_operations() || is_late && self.waits_for_clients();
+        self.cell.setting.is_open_loop() && has_backlog && !self.stays_down()
+    }
+
+    /// Returns whether the benchmark stopped waiting before every operation had a response.
+    pub(crate) fn has_unanswered_operations(&self) -> bool {
+        self.runs.iter().any(Run::has_unanswered_operations)
     }
 
     /// Returns the first line of [`why`](Self::why), worded for display. The remaining lines are a client history.

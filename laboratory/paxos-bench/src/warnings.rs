@@ -40,8 +40,11 @@ impl Results {
             "The cluster was still unavailable at the end of a run"
         };
 
-        let rules: [Rule<'_>; 4] = [
+        let rules: [Rule<'_>; 5] = [
             (OVERLOADED_MESSAGE, &Measured::is_overloaded),
+            ("Some operations never got a response, so no latency is shown", &|point| {
+                scope.shows(&[Quantity::Median, Quantity::Mean, Quantity::P99]) && point.has_unanswered_operations()
+            }),
             (&few_operations_message, &|point| scope.shows(&[Quantity::P99]) && has_few_operations(point)),
             ("A fault occurred during the warm-up, so part of its outage may not have been measured", &|point| {
                 shows_outage && fails_during_warm_up(point)

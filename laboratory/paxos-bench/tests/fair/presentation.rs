@@ -136,3 +136,20 @@ fn single_proposers_do_not_get_in_the_way_of_overrides() {
 
     assert!(cells.iter().all(|cell| !cell.series.contains("workload.ask")));
 }
+
+#[test]
+fn unanswered_operations_count_as_overload_and_have_no_latency() {
+    // Not one of the operations that are due during the measurement ever starts.
+    let experiment = run_with_trials("custom", "multi,basic", "rate=1000 network=regions clients=50");
+    let table = experiment.table(FROM_DUE_TIME);
+    assert!(table.contains("run length. Applies to Multi-Paxos; Basic Paxos"), "{table}");
+    assert!(
+        table.contains("no latency is shown. Applies to Basic Paxos") && !table.contains("timeout that"),
+        "{table}"
+    );
+
+    let json = experiment.to_json(FROM_DUE_TIME);
+    for name in ["p50", "p90", "p99", "mean"] {
+        assert!(json["points"][0]["median"][name].is_number() && json["points"][1]["median"][name].is_null(), "{json}");
+    }
+}
