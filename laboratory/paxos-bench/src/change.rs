@@ -271,6 +271,9 @@ fn reword_error(error: &serde_json::Error) -> String {
 fn parse_with_unit(unit: Unit, text: &str) -> Result<Value, String> {
     Ok(match unit {
         _ if text.eq_ignore_ascii_case("null") => Value::Null,
+        Unit::Time | Unit::Range if text.split("..").any(units::is_too_long) => {
+            return Err("expected a time that is shorter than a day (86400s)".into());
+        }
         Unit::Count => units::parse_count(text)?.into(),
         Unit::Bytes => units::parse_bytes(text)?.into(),
         Unit::Percent => units::parse_percent(text)?.into(),

@@ -3,13 +3,23 @@
 
 use crate::{MICROSECOND, MILLISECOND, SECOND, Time};
 
+const DAY: Time = 24 * 60 * 60 * SECOND;
+
 /// Parses a time with its unit, such as `10ms`. Returns `None` if the text isn't such a time, or if the time is a day
 /// or longer.
 pub(crate) fn parse_time(text: &str) -> Option<Time> {
+    parse_any_time(text).filter(|time| *time < DAY)
+}
+
+/// Whether the text is a time that [`parse_time`] rejects only because it is a day or longer.
+pub(crate) fn is_too_long(text: &str) -> bool {
+    parse_any_time(text).is_some_and(|time| time >= DAY)
+}
+
+fn parse_any_time(text: &str) -> Option<Time> {
     // Reject a plus sign, because in a schedule `+1s` could mean one second after the previous line.
     let (number, unit) = split_number(text).ok().filter(|_| !text.starts_with('+'))?;
-    let time = (number * time_unit(unit)? as f64).round() as Time;
-    (time < 24 * 60 * 60 * SECOND).then_some(time)
+    Some((number * time_unit(unit)? as f64).round() as Time)
 }
 
 /// Returns the length of a time unit such as `ms` or `seconds`.

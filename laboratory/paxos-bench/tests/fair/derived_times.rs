@@ -80,3 +80,12 @@ fn equal_retry_timers_stay_equal_in_a_slower_cluster() {
         }
     }
 }
+
+#[test]
+fn a_time_of_a_day_or_more_is_rejected_in_plain_words() {
+    let usual = paxos_bench::Setting::default();
+    for change in ["length=100000s", "warm_up=1440min", "timing.election=1s..86400s"] {
+        assert_eq!(usual.with(change), Err(format!("{change}: expected a time that is shorter than a day (86400s)")));
+    }
+    assert!(usual.with("length=86399s").is_ok());
+}
