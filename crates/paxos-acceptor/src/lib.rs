@@ -73,9 +73,12 @@
 //!
 //! # Many clients and many decisions
 //!
-//! An acceptor can't tell two proposers apart if they share an ID, and a single-decree message doesn't identify its
-//! decision. Before you serve many clients or make many decisions, read the section with this title in
-//! [the documentation of `paxos-proposer`](../paxos_proposer/index.html#many-clients-and-many-decisions).
+//! - **Every proposer needs its own ID, and must keep its records.** An acceptor can't tell two proposers apart if they
+//!   share an ID, so they could get two values chosen in one ballot.
+//! - **A single-decree message doesn't identify its decision.** Create a separate acceptor for each decision, pass it
+//!   only that decision's messages and records, and keep it for as long as any client can ask about the decision.
+//!
+//! The documentation of `paxos-proposer` has a section with the same title, which gives the details.
 //!
 //! # Messages for one decision
 //!

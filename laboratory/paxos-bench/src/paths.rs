@@ -43,7 +43,7 @@ pub const PATHS: &[(&str, Unit, &str)] = &[
     (
         "batch",
         Unit::Count,
-        "the maximum number of commands in one slot. Egalitarian Paxos batches each key separately, and CASPaxos ignores this setting. Commands that arrive during a sync always share the next sync",
+        "the maximum number of commands in one slot. A batch also holds at most 256 KiB, which limits the throughput of large values on slow networks. Egalitarian Paxos batches each key separately, and CASPaxos ignores this setting. Commands that arrive during a sync always share the next sync",
     ),
     ("warm_up", Unit::Time, "how long the clients run before the measurement starts"),
     ("length", Unit::Time, "how long the measurement lasts"),

@@ -46,15 +46,35 @@ pub(crate) fn summary(experiments: &[Experiment]) -> Option<Section> {
         note += " Except with popular keys, each client rewrites its own keys, which lets CASPaxos skip phase 1.";
     }
     if columns.iter().any(|protocol| ["basic", "fast"].contains(&protocol.name)) {
-        note += "\nThe clients of Basic and Fast Paxos all start at one proposer, except where a node crashes.";
+        note += "\nBasic and Fast Paxos clients all start at one proposer, unless a node crashes.";
     }
     if experiments.iter().any(|experiment| experiment.scenario.name == "quorums") {
-        note += "\nFlexible quorums relieve a busy or distant leader, but need more nodes for an election (`quorums`).";
+        note += "\nFlexible quorums relieve a busy or distant leader, but need larger election quorums (`quorums`).";
+    }
+    if is_thrifty_peak_highest(experiments) {
+        note += " A thrifty leader beats EPaxos's peak.";
     }
     let text = [note].into_iter().chain(rows.iter().flat_map(Row::warnings)).collect();
 
     let heading = "Which protocol is best, and when?".to_owned();
     Some(Section { name: SECTION_NAME.into(), heading, text, tables: vec![table], figures: Vec::new() })
+}
+
+/// Whether the summary's peak load row has EPaxos, and a thrifty leader in that row's figure serves more.
+fn is_thrifty_peak_highest(experiments: &[Experiment]) -> bool {
+    let is_peak = |situation: &&Situation| situation.position.is_none();
+    let situation = SITUATIONS.iter().find(is_peak).expect("one row shows the peak load");
+    let Some(experiment) = experiments.iter().find(|experiment| experiment.scenario.name == situation.scenario) else {
+        return false;
+    };
+
+    let panel = experiment.results.panel(situation.panel);
+    let peak_of = |name: &str| {
+        let series = &panel.points.iter().find(|point| point.cell.contender.name == name)?.cell.series;
+        Entry::new(situation, &panel, series)?.result.ok()
+    };
+    let peaks = peak_of("thrifty").zip(peak_of("epaxos"));
+    Row::new(situation, experiments).is_some() && peaks.is_some_and(|(thrifty, epaxos)| thrifty.value > epaxos.value)
 }
 
 /// The results in one situation.

@@ -72,7 +72,7 @@ pub(super) const SITUATIONS: &[Situation] = &[
         expected_winners: &["epaxos"],
         reasons: &[
             "EPaxos wins because the simulator charges every message the same.",
-            "In reality, our busiest EPaxos node needs twice a leader's CPU time.",
+            "Our busiest EPaxos node really needs twice a leader's CPU time.",
         ],
     },
     Situation {
@@ -86,11 +86,7 @@ pub(super) const SITUATIONS: &[Situation] = &[
         tie_factor: 1.05,
         min_runs: 1,
         expected_winners: &["multi", "raft"],
-        reasons: &[
-            "A log batches any writes.",
-            "Our CASPaxos and EPaxos batch only those to one key.",
-            "Without batching, CASPaxos beats Multi-Paxos.",
-        ],
+        reasons: &["A log batches any writes.", "Our CASPaxos and EPaxos batch only those to one key."],
     },
     Situation {
         name: "five regions, no conflicts",
@@ -121,7 +117,7 @@ pub(super) const SITUATIONS: &[Situation] = &[
         expected_winners: &["cas", "epaxos"],
         reasons: &[
             "Fast Paxos also beats the leader, unless writers compete (`duel`).",
-            "A nearby leader would tie.",
+            "A nearby leader would tie for best.",
             "With many keys, CASPaxos takes twice as long.",
         ],
     },
@@ -170,7 +166,8 @@ pub(super) const SITUATIONS: &[Situation] = &[
         expected_winners: &["cas", "epaxos"],
         reasons: &[
             "Independent keys carry on.",
-            "Closed connections speed up our Multi-Paxos. If the machine fails, Basic Paxos recovers sooner.",
+            "Closed connections speed up our Multi-Paxos.",
+            "Basic Paxos pauses only if that node had slots open.",
         ],
     },
     Situation {
