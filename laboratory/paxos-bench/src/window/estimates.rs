@@ -52,7 +52,9 @@ impl Setting {
         // A log's batches are also limited in bytes, so large values need more rounds.
         if protocol.has_log() {
             let values_per_batch = (paxos_kv::Options::default().batch_bytes - 1) / self.workload.payload.max(1);
-            without_values.batch = values_per_batch.clamp(1, self.batch);
+            // Each proposer has a pipeline of its own.
+            let proposer_count = if self.has_one_proposer(protocol) { 1 } else { self.nodes.len() };
+            without_values.batch = (values_per_batch.max(1) * proposer_count).min(self.batch);
         }
         without_values.estimated_latency()
     }
@@ -121,12 +123,16 @@ impl Setting {
             _ => (1.0, 1.25),
         };
         let node_count = self.nodes.len() as f64;
-        let has_one_proposer = protocol.has_leader() || self.workload.ask.is_some();
+        let has_one_proposer = self.has_one_proposer(protocol);
         let copies_per_peer = if has_one_proposer { with_one_proposer } else { with_all_proposing / node_count };
 
         let Costs { wire, kilobyte, written, .. } = self.costs;
         let kilobytes = self.workload.payload as f64 / 1_000.0;
         kilobytes * copies_per_peer * (node_count - 1.0).max(1.0) * wire.max(kilobyte).max(written) as f64
+    }
+
+    const fn has_one_proposer(&self, protocol: Protocol) -> bool {
+        protocol.has_leader() || self.workload.ask.is_some()
     }
 
     /// Returns how many clients an open loop needs so that operations rarely wait for a free one, or 0 for a closed
