@@ -50,9 +50,9 @@ pub trait Io<P: Process> {
 ///
 /// # Slow links and disks
 ///
-/// - **Basic Paxos, Fast Paxos, their leaderless logs and CASPaxos back off**, so they reach a decision with the default
-///   [`Timeouts`]. The first two attempts use the configured timeout, unless a quorum replies slowly. It then doubles
-///   with each retry, up to 1.5 s, and grows beyond that only if a quorum is replying and needs more time. A
+/// - **Basic Paxos, Fast Paxos, their leaderless logs and CASPaxos back off**, so they reach a decision with the
+///   default [`Timeouts`]. The first two attempts use the configured timeout, unless a quorum replies slowly. It then
+///   doubles with each retry, up to 1.5 s, and grows beyond that only if a quorum is replying and needs more time. A
 ///   single-decree node starts each request with [`Timeouts::retry`] again, so raise that to avoid wasting ballots on
 ///   links that are always slow.
 /// - **Leader election doesn't adapt.** For Multi-Paxos and Raft, [`Timeouts::election`] must be several times as long

@@ -62,8 +62,8 @@
 //! the next page of a long reply.
 //!
 //! For the single-decree proposer, also set and cancel the `timers`. When `Retry` fires, pass it to `step`, and the
-//! proposer opens a higher ballot. That discards the promises received so far, so lengthen the timeout after each retry,
-//! or a slow link or disk can prevent a decision forever.
+//! proposer opens a higher ballot. That discards the promises received so far, so lengthen the timeout after each
+//! retry, or a slow link or disk can prevent a decision forever.
 //!
 //! For the Multi-Paxos proposer, call [`retransmit_lost`](multi::Proposer::retransmit_lost) at regular intervals, so
 //! that the leader retransmits proposals that don't have enough votes yet. Passing the `Heartbeat` timer to `step` does

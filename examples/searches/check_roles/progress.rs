@@ -116,8 +116,8 @@ impl<P: Scriptable<Timer: Timed>> Observer<P> {
         self.next_timeout(world).or_else(|| self.ask_for_value(world))
     }
 
-    /// Returns a `learn` request for a node whose `Learn` message was lost. Basic Paxos doesn't retransmit that message,
-    /// so the node has to ask. If no `Learn` was ever sent to a node, it has no such excuse for waiting.
+    /// Returns a `learn` request for a node whose `Learn` message was lost. Basic Paxos doesn't retransmit that
+    /// message, so the node has to ask. If no `Learn` was ever sent to a node, it has no such excuse for waiting.
     fn ask_for_value(&mut self, world: &World<P>) -> Option<String> {
         let node = running_nodes(world).find(|node| self.missed_announcement.contains(node))?;
         self.missed_announcement.remove(&node);

@@ -22,8 +22,8 @@ pub fn changed_points(
     changed_points_on(&Backend::Simulator, points, changes, schedule, warn)
 }
 
-/// Like [`changed_points`], but for any backend. The estimates of memory and CPU time were measured in the simulator, so
-/// points on real nodes are neither reduced nor rejected because of them.
+/// Like [`changed_points`], but for any backend. The estimates of memory and CPU time were measured in the simulator,
+/// so points on real nodes are neither reduced nor rejected because of them.
 ///
 /// # Errors
 ///

@@ -65,8 +65,8 @@ impl Setting {
         Self { warm_up, length, ..self.clone() }
     }
 
-    /// Rejects a run that wouldn't fit in memory or would take minutes, judging by the throughput in the shorter `runs`.
-    /// A simulation is judged by its work instead of a clock, so that every machine makes the same decision.
+    /// Rejects a run that wouldn't fit in memory or would take minutes, judging by the throughput in the shorter
+    /// `runs`. A simulation is judged by its work instead of a clock, so that every machine makes the same decision.
     pub(crate) fn check_cost(&self, protocol: Protocol, runs: &[&Run], is_real: bool) -> Result<(), String> {
         let duration = self.warm_up + self.length;
         let operations = median(Metric::Answered)(runs) * duration as f64 / SECOND as f64;

@@ -14,8 +14,8 @@ pub(super) enum Vocabulary {
 }
 
 impl Vocabulary {
-    /// Describes the last [`MAX_LISTED_VOTES`] of one slot's `tallies`. If the protocol has replies that look like votes
-    /// but aren't, it also says which ones count.
+    /// Describes the last [`MAX_LISTED_VOTES`] of one slot's `tallies`. If the protocol has replies that look like
+    /// votes but aren't, it also says which ones count.
     pub(super) fn list_votes(self, tallies: &[Tally]) -> String {
         let omitted_count = tallies.len().saturating_sub(MAX_LISTED_VOTES);
         let descriptions: Vec<_> = tallies[omitted_count..].iter().map(|tally| self.describe_votes(tally)).collect();
