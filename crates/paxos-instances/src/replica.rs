@@ -266,8 +266,9 @@ impl<V: Value, D: Decision<Entry<V>>> Process for Replica<D, V> {
         message.bulk()
     }
 
-    /// Lets the driver lengthen the periodic timer while the first unlearned slot is still the one that was in progress
-    /// at the last timeout. The timer also sends the node's progress reports, so an idle node keeps its length.
+    /// Lets the driver lengthen the periodic timer if a slot is undecided when the timer is set. When it fires, it is
+    /// still waiting only if the node has learned nothing since. The timer also sends the node's progress reports, so
+    /// an idle node keeps its length.
     fn wait(&self, timer: Timer) -> Option<Wait> {
         let is_stalled = self.learned() < self.next_free_slot && self.learned_at_last_timeout == Some(self.learned());
         (timer == Timer::Election && is_stalled).then_some(Wait::Decision)

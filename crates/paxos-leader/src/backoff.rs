@@ -7,7 +7,7 @@
 //! - **Retries that achieve nothing double the timeout**, up to 1.5 s. This separates competing proposers, and
 //!   the limit ensures that a node tries again soon after an outage has ended.
 //! - **The timeout is at least twice the time that a quorum takes to reply.** This rule has no limit, so it covers any
-//!   link, disk or backlog. An outage doesn't trigger it, because no quorum replies.
+//!   link, disk or backlog. The timeout doesn't grow this way during an outage, because no quorum replies.
 
 use core::{ops::RangeInclusive, time::Duration};
 

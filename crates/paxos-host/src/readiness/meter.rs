@@ -13,7 +13,7 @@ use core::time::Duration;
 
 use paxos_members::Configuration;
 use paxos_messages::Slot;
-use paxos_process::{NodeId, NodeSet};
+use paxos_process::{Delay, NodeId, NodeSet};
 use paxos_quorums::Quorums;
 
 use super::{
@@ -28,6 +28,8 @@ pub struct ReadinessMeter {
     leaderless_quorums: Option<Quorums>,
     /// The interval between a node's progress reports. `None` for CASPaxos, which doesn't send any.
     heartbeat_interval: Option<Duration>,
+    /// Whether that interval grows on slow links and disks.
+    has_adaptive_reports: bool,
     max_lag: Duration,
     started_at: Duration,
     /// When the process last started or finished a batch.
@@ -75,6 +77,7 @@ impl ReadinessMeter {
             node,
             leaderless_quorums,
             heartbeat_interval,
+            has_adaptive_reports: false,
             max_lag: max_lag(heartbeat_interval.unwrap_or_default(), Duration::ZERO, Duration::ZERO),
             started_at: now,
             last_active_at: now,
@@ -87,6 +90,13 @@ impl ReadinessMeter {
             own_lag: LagTracker::new(now),
             peers: BTreeMap::new(),
         }
+    }
+
+    /// Declares whether the nodes send their progress reports on a timer that also retries ballots, as in a leaderless
+    /// log. [`Pace`](paxos_process::Pace) lengthens that timer, so a healthy node may be silent for longer.
+    #[must_use]
+    pub fn with_adaptive_reports(self, has_adaptive_reports: bool) -> Self {
+        Self { has_adaptive_reports, ..self }
     }
 
     /// Returns the node's current readiness. The driver has to fill in [`Readiness::unconfirmed`] and
@@ -224,7 +234,12 @@ impl ReadinessMeter {
             self.peers.entry(node).or_insert(Peer { connection, lag: LagTracker::new(now) });
         }
 
-        self.max_lag = max_lag(self.heartbeat_interval.unwrap_or_default(), links.round_trip, links.sync);
+        let interval = self.heartbeat_interval.unwrap_or_default();
+        self.max_lag = max_lag(interval, links.round_trip, links.sync);
+        if self.has_adaptive_reports {
+            // The timer can grow by twice the time that it lacks for a ballot.
+            self.max_lag += 2 * Delay::new(links.round_trip, links.sync).timeout().saturating_sub(interval);
+        }
         self.links_checked_at = now;
     }
 
@@ -287,3 +302,32 @@ impl ReadinessMeter {
 
 /// The minimum interval between checks of the connections at the end of a batch.
 const LINK_CHECK_INTERVAL: Duration = Duration::from_millis(10);
+
+#[cfg(test)]
+mod tests {
+    use paxos_process::{Pace, Wait};
+
+    use super::*;
+
+    const MS: Duration = Duration::from_millis(1);
+
+    #[test]
+    fn the_lag_limit_covers_the_longest_interval_between_adaptive_reports() {
+        let limit = |round_trip, sync, has_adaptive_reports| {
+            let meter = ReadinessMeter::new(NodeId(1), None, Some(400 * MS), Duration::ZERO);
+            let mut meter = meter.with_adaptive_reports(has_adaptive_reports);
+            meter.readiness(MS, &LinkStats { round_trip, sync, ..LinkStats::default() });
+            meter.max_lag()
+        };
+        assert_eq!(limit(MS, MS, true), limit(MS, MS, false));
+
+        for (round_trip, sync) in [(1_400 * MS, MS), (MS, 1_000 * MS), (2_000 * MS, 2_000 * MS)] {
+            let mut pace = Pace::default();
+            pace.measured(NodeId(2), Some(Delay::new(round_trip, sync)));
+            let intervals = pace.length(NodeId(1), Wait::Decision, &|nodes| nodes.len() == 2, 200 * MS..=400 * MS);
+
+            assert!(limit(round_trip, sync, false) < *intervals.end());
+            assert!(limit(round_trip, sync, true) > *intervals.end() + round_trip);
+        }
+    }
+}

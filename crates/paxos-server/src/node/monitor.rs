@@ -21,7 +21,6 @@ use paxos_kv::{
 };
 use paxos_node::{Observer, Stats};
 use paxos_process::{Event, EventOf, NodeId, NodeSet};
-use paxos_quorums::Quorums;
 
 /// Measures the readiness of one node. All clones share the same measurements.
 #[derive(Clone)]
@@ -44,15 +43,9 @@ struct MonitorState {
 }
 
 impl Monitor {
-    /// Creates a monitor. `leaderless_quorums` is set only if the protocol has no leader. `report_interval` is the time
-    /// between a node's progress reports, and `last_write` is the time of the last write to the log before this start.
-    pub(crate) fn new(
-        node: NodeId,
-        leaderless_quorums: Option<Quorums>,
-        report_interval: Option<Duration>,
-        last_write: Option<SystemTime>,
-    ) -> Self {
-        let meter = ReadinessMeter::new(node, leaderless_quorums, report_interval, Duration::ZERO);
+    /// Creates a monitor. The clock of `meter` must start at zero. `last_write` is the time of the last write to the
+    /// log before this start.
+    pub(crate) fn new(meter: ReadinessMeter, last_write: Option<SystemTime>) -> Self {
         let state = MonitorState { meter, gate: ChangeGate::default(), stats: None, clock_origin: Instant::now() };
         Self { state: Arc::new(Mutex::new(state)), last_write, is_in_batch: false }
     }
@@ -104,7 +97,7 @@ impl Monitor {
 impl Default for Monitor {
     /// Creates a placeholder that belongs to no real node.
     fn default() -> Self {
-        Self::new(NodeId(0), None, None, None)
+        Self::new(ReadinessMeter::new(NodeId(0), None, None, Duration::ZERO), None)
     }
 }
 

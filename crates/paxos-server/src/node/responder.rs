@@ -319,7 +319,13 @@ pub(crate) mod tests {
             Timeouts { heartbeat: Duration::from_millis(10), retry: election_range.clone(), election: election_range };
         let durations = Box::new(move |timer: R::Timer| timer.length(&timeouts));
 
-        let responder = Responder { monitor: Monitor::new(identity.node, None, None, None), ..Responder::default() };
+        let responder = Responder {
+            monitor: Monitor::new(
+                paxos_host::readiness::ReadinessMeter::new(identity.node, None, None, Duration::ZERO),
+                None,
+            ),
+            ..Responder::default()
+        };
         Config { identity, listen, peers, durations, answers: responder, key: None, seed: 1, delay: Duration::ZERO }
     }
 

@@ -11,6 +11,7 @@ use std::{
 };
 
 use paxos_catalogue::{StoreNode, Tuning, options_for};
+use paxos_host::readiness::ReadinessMeter;
 use paxos_host::start::{RunOutcome, RunPlan};
 use paxos_kv::{AfterSlot, members::Configuration};
 use paxos_messages::{Timed as _, Timeouts};
@@ -168,7 +169,10 @@ fn build_monitor(settings: &Settings, last_write: Option<SystemTime>) -> Monitor
     // A leaderless log reports its progress once per election timeout instead of once per heartbeat.
     let is_leaderless_log = leaderless_quorums.is_some() && settings.protocol.has_log();
     let report_interval = if is_leaderless_log { *settings.config.election.end() } else { settings.config.heartbeat };
-    Monitor::new(settings.id, leaderless_quorums, settings.protocol.converges().then_some(report_interval), last_write)
+    let report_interval = settings.protocol.converges().then_some(report_interval);
+
+    let meter = ReadinessMeter::new(settings.id, leaderless_quorums, report_interval, Duration::ZERO);
+    Monitor::new(meter.with_adaptive_reports(is_leaderless_log), last_write)
 }
 
 /// Returns the function that gives the range of durations for each of the process's timers.
