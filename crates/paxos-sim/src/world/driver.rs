@@ -217,7 +217,8 @@ impl<'a, P: Observed + Clone + Hash> Driver<'a, P> {
             next_event = self.loopback_queue.pop_front();
             if next_event.is_some() {
                 // Most steps of a search send nothing to their own node, so create the detector only when it is needed.
-                let detector = loop_detector.get_or_insert_with(|| LoopDetector::new(self.world));
+                let queued_count = self.loopback_queue.len();
+                let detector = loop_detector.get_or_insert_with(|| LoopDetector::new(self.world, queued_count));
                 let process = &self.world.nodes[self.position].process;
                 let state = || fingerprint(&(process, &next_event, &self.loopback_queue));
                 detector.count(self.id, self.world.network.len(), &state);

@@ -25,7 +25,12 @@ impl StepLimit {
     pub(crate) fn of<P: Observed>(world: &World<P>) -> Self {
         let held_count: usize = world.nodes.iter().map(|node| node.held_messages.len()).sum();
         let item_count = world.network.len() + held_count + world.request_count + world.history.proposals.len();
-        Self { taken: 0, limit: Self::IDLE.limit + STEPS_PER_ITEM_AND_NODE * world.nodes.len() * item_count }
+        Self::IDLE.with_more_work(item_count, world.nodes.len())
+    }
+
+    /// Raises the limit to allow for `item_count` more messages, requests or proposals.
+    const fn with_more_work(self, item_count: usize, node_count: usize) -> Self {
+        Self { limit: self.limit + STEPS_PER_ITEM_AND_NODE * node_count * item_count, ..self }
     }
 
     /// Raises the limit for a process that may generate its own workload.
@@ -34,10 +39,10 @@ impl StepLimit {
     }
 
     /// Counts a message that `node` has received from itself. A process may use such messages to work through a long
-    /// task, so they always have the limit [for its own workload](Self::for_own_workload).
+    /// task, so it may exceed the limit by [`EXTRA_OWN_MESSAGES`].
     pub(crate) fn count_own_message(&mut self, node: NodeId) {
         self.taken += 1;
-        if self.taken > self.for_own_workload().limit {
+        if self.taken > self.limit + EXTRA_OWN_MESSAGES {
             self.report_own_messages(node);
         }
     }
@@ -74,8 +79,9 @@ pub(super) struct LoopDetector {
 }
 
 impl LoopDetector {
-    pub(super) fn new<P: Observed>(world: &World<P>) -> Self {
-        let steps = StepLimit::of(world);
+    /// Creates a detector for a node that has `queued_count` of its own messages waiting.
+    pub(super) fn new<P: Observed>(world: &World<P>, queued_count: usize) -> Self {
+        let steps = StepLimit::of(world).with_more_work(queued_count, world.nodes.len());
         Self { steps, max_network_size: world.network.len() + steps.limit, state_at_limit: None }
     }
 
@@ -101,5 +107,6 @@ impl LoopDetector {
 /// The steps allowed for each pending message, request or proposal. Deciding a slot takes a few steps per node.
 const STEPS_PER_ITEM_AND_NODE: usize = 40;
 const OWN_WORKLOAD_FACTOR: usize = 100;
+const EXTRA_OWN_MESSAGES: usize = 1_000_000;
 /// The longest cycle of states that a [`LoopDetector`] looks for.
 const MAX_CYCLE_LENGTH: usize = 64;
