@@ -42,7 +42,7 @@ impl Results {
 
         let rules: [Rule<'_>; 5] = [
             (OVERLOADED_MESSAGE, &Measured::is_overloaded),
-            ("Some operations never got a response, so no latency is shown", &|point| {
+            ("Some operations never got a response, so the latency is unknown", &|point| {
                 scope.shows(&[Quantity::Median, Quantity::Mean, Quantity::P99]) && point.has_unanswered_operations()
             }),
             (&few_operations_message, &|point| scope.shows(&[Quantity::P99]) && has_few_operations(point)),

@@ -144,7 +144,7 @@ fn unanswered_operations_count_as_overload_and_have_no_latency() {
     let table = experiment.table(FROM_DUE_TIME);
     assert!(table.contains("run length. Applies to Multi-Paxos; Basic Paxos"), "{table}");
     assert!(
-        table.contains("no latency is shown. Applies to Basic Paxos") && !table.contains("timeout that"),
+        table.contains("the latency is unknown. Applies to Basic Paxos") && !table.contains("timeout that"),
         "{table}"
     );
 
