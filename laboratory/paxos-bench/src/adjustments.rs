@@ -37,7 +37,7 @@ impl Experiment {
         }
 
         let effort = if self.results.has_option("--quick") { Effort::Quick } else { Effort::Full };
-        let scenario_length = self.scenario.cells(effort).iter().map(|cell| cell.setting.length).min()?;
+        let scenario_length = self.scenario.cells(effort).iter().map(|cell| cell.setting.length).max()?;
 
         if !self.is_overridden("length") {
             let rows = self.list_rows(|Measured { cell, .. }| {

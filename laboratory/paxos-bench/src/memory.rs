@@ -62,6 +62,16 @@ impl Setting {
         ))
     }
 
+    /// Like [`check_memory`](Self::check_memory), but for a longer run that the user hasn't asked for.
+    pub(crate) fn check_memory_of_repetition(&self, protocol: Protocol, operations: f64) -> Result<(), String> {
+        // The store can exceed its budget only if the user has chosen the keys.
+        let need = self.memory_need(protocol, operations);
+        if need.store.min(STORE_BUDGET) + need.requests + need.records > REPETITION_BUDGET {
+            return Err(format!("it would need about {:.1} GB of memory", need.total() / 1e9));
+        }
+        self.check_memory(protocol, operations)
+    }
+
     fn memory_need(&self, protocol: Protocol, operations: f64) -> Need {
         let payload = self.workload.payload as f64;
         let writes = operations * (1.0 - self.workload.reads / 100.0);
@@ -148,6 +158,8 @@ pub(crate) const MAX_KEPT_VALUE_BYTES: usize = 1_024;
 
 /// The memory for stored values that a command may use, over all its parallel runs, unless the user sets the keys.
 const STORE_BUDGET: f64 = 1e9;
+/// The memory that a run may use if the benchmark has lengthened it.
+const REPETITION_BUDGET: f64 = 1.5e9;
 
 // These are rounded from the peak resident memory of runs with three and five nodes.
 const COPIES_PER_NODE: f64 = 5.0;

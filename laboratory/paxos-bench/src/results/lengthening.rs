@@ -16,12 +16,13 @@ impl Results {
         let is_derived = !self.overrides().is_empty() && !is_overridden("length");
         let is_real = self.backend.is_real();
 
-        for repetition in 0..=MAX_REPETITIONS {
+        // Every repetition at least doubles the length, so the cost of the next one eventually ends the loop.
+        loop {
             let mut is_any_lengthened = false;
             for point in self.points.iter_mut().filter(|point| point.holds()) {
                 let Err(mut reason) = point.cell.setting.check_runs(&point.all_runs()) else { continue };
 
-                if is_derived && repetition < MAX_REPETITIONS && !point.cell.setting.is_counted() {
+                if is_derived && !point.cell.setting.is_counted() {
                     let Err(obstacle) = point.lengthen(explicit, keeps_keys, is_real) else {
                         is_any_lengthened = true;
                         continue;
@@ -59,6 +60,3 @@ impl Measured {
         Ok(())
     }
 }
-
-/// Longer runs can reveal a still higher latency, so one repetition isn't always enough.
-const MAX_REPETITIONS: usize = 3;

@@ -66,7 +66,7 @@ impl Setting {
     }
 
     /// Rejects a run that wouldn't fit in memory or would take minutes, judging by the throughput in the shorter
-    /// `runs`. A simulation is judged by its work instead of a clock, so that every machine makes the same decision.
+    /// `runs`. A simulation's duration is estimated from its work, so that it doesn't depend on the machine's speed.
     pub(crate) fn check_cost(&self, protocol: Protocol, runs: &[&Run], is_real: bool) -> Result<(), String> {
         let duration = self.warm_up + self.length;
         let operations = median(Metric::Answered)(runs) * duration as f64 / SECOND as f64;
@@ -74,12 +74,14 @@ impl Setting {
         let takes_minutes = if is_real {
             duration > MAX_REAL_DURATION
         } else {
-            operations > MAX_SIMULATED_OPERATIONS || operations * self.workload.payload as f64 > MAX_SIMULATED_BYTES
+            duration > MAX_SIMULATED_DURATION
+                || operations > MAX_SIMULATED_OPERATIONS
+                || operations * self.workload.payload as f64 > MAX_SIMULATED_BYTES
         };
         if takes_minutes {
             return Err("it would take minutes".into());
         }
-        if is_real { Ok(()) } else { self.check_memory(protocol, operations) }
+        if is_real { Ok(()) } else { self.check_memory_of_repetition(protocol, operations) }
     }
 }
 
@@ -90,5 +92,6 @@ fn mean_latency(runs: &[&Run]) -> Time {
 
 // A run is repeated with a longer measurement only within these limits.
 const MAX_REAL_DURATION: Time = 120 * SECOND;
+const MAX_SIMULATED_DURATION: Time = 24 * 60 * 60 * SECOND;
 const MAX_SIMULATED_OPERATIONS: f64 = 500_000.0;
 const MAX_SIMULATED_BYTES: f64 = 10e9;

@@ -19,7 +19,8 @@ impl Setting {
         Self { warm_up, length, ..self }
     }
 
-    /// Whether this setting's derived length was shortened. `scenario_length` is the length without any overrides.
+    /// Whether this setting's derived length was shortened. `scenario_length` is the scenario's longest one without
+    /// overrides.
     pub(crate) fn has_shortened_length(&self, protocol: Protocol, scenario_length: Time) -> bool {
         self.with_possible_keys().iter().any(|setting| {
             let latency_with_retries = setting.retry_factor(protocol) * setting.estimated_latency();
