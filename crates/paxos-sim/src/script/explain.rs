@@ -4,6 +4,7 @@
 //! hide the violation: a value that was learned too early may still be chosen afterwards. A wrong explanation
 //! is worse than none, so a run gets one only if its events establish the cause.
 
+mod events;
 mod evidence;
 mod wording;
 
@@ -13,7 +14,8 @@ use paxos_messages::{Fact, Vote};
 use paxos_process::NodeId;
 
 use self::{
-    evidence::{Action, Event, Evidence, Tally},
+    events::{Action, Event, Tally},
+    evidence::Evidence,
     wording::Vocabulary,
 };
 use super::{Script, replay::execute};

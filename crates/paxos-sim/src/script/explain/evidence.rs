@@ -1,10 +1,12 @@
 //! Finds the events that violate an invariant. All values have already been converted to text.
 
-use paxos_members::Change;
 use paxos_messages::{Ballot, Slot, Vote};
-use paxos_process::{NodeId, NodeSet};
+use paxos_process::NodeId;
 
-use super::wording::Vocabulary;
+use super::{
+    events::{Action, Event, Tally},
+    wording::Vocabulary,
+};
 use crate::Invariant;
 
 /// A run up to the choice that violates an invariant.
@@ -26,34 +28,6 @@ pub(super) struct Evidence<'a> {
     pub(super) two_results: Option<(Slot, [String; 2])>,
     pub(super) vocabulary: Vocabulary,
     pub(super) promises_each_slot: bool,
-}
-
-/// Something that a node did.
-pub(super) struct Event {
-    pub(super) node: NodeId,
-    pub(super) action: Action,
-}
-
-pub(super) enum Action {
-    Promised(Slot, Ballot),
-    Proposed(Slot, Vote<String>),
-    Voted(Slot, Vote<String>),
-    Learned(Slot, String),
-    /// Installed a snapshot of the slots below this one.
-    Installed(Slot),
-    StartedRead(u64),
-    ServedRead(u64),
-    Restarted,
-}
-
-/// The votes for one value in one slot and ballot.
-pub(super) struct Tally {
-    pub(super) slot: Slot,
-    pub(super) vote: Vote<String>,
-    pub(super) voters: NodeSet,
-    pub(super) is_chosen: bool,
-    /// Whether a client asked for the value, or it needs no request.
-    pub(super) is_valid: bool,
 }
 
 impl Evidence<'_> {
@@ -247,22 +221,5 @@ impl Evidence<'_> {
 
     fn describe(&self, event: &Event) -> String {
         self.vocabulary.describe(event)
-    }
-}
-
-impl Event {
-    /// Returns the slot and ballot of a promise or a vote. Both commit the acceptor to refusing lower ballots.
-    pub(super) const fn commitment(&self) -> Option<(Slot, Ballot)> {
-        match &self.action {
-            Action::Promised(slot, ballot) => Some((*slot, *ballot)),
-            Action::Voted(slot, vote) => Some((*slot, vote.ballot)),
-            _ => None,
-        }
-    }
-
-    /// If this is a vote for the command that completes a membership change, returns the end of the old voters' slots.
-    pub(super) fn settled_below(&self) -> Option<Slot> {
-        let Action::Voted(_, vote) = &self.action else { return None };
-        if let Ok(Change::Settle(end)) = vote.value.parse() { Some(end) } else { None }
     }
 }

@@ -3,7 +3,7 @@
 use paxos_messages::{Ballot, CommandId, Slot, Vote};
 use paxos_process::NodeSet;
 
-use super::evidence::{Action, Event, Tally};
+use super::events::{Action, Event, Tally};
 
 /// The invariants treat every protocol as Paxos, but a reader of the run sees the protocol's own messages.
 #[derive(Clone, Copy, PartialEq, Eq)]
