@@ -44,14 +44,14 @@ impl Experiment {
                 let is_shortened = cell.setting.has_shortened_length(cell.contender.protocol, scenario_length);
                 is_shortened.then_some(cell.setting.length)
             })?;
-            return Some(format!("To save memory and time, runs are shortened: {rows} (use --set length=TIME)."));
+            return Some(format!("To save memory and time, runs are shortened to {rows} (use --set length=TIME)."));
         }
 
         let rows = self.list_rows(|Measured { cell, .. }| {
             let is_shortened = cell.setting.has_shortened_warm_up(cell.contender.protocol);
             (is_shortened && !self.is_overridden("warm_up")).then_some(cell.setting.warm_up)
         })?;
-        Some(format!("To save memory and time, the warm-up is shortened: {rows} (use --set warm_up=TIME)."))
+        Some(format!("To save memory and time, the warm-up is shortened to {rows} (use --set warm_up=TIME)."))
     }
 
     fn note_on_longer_runs(&self) -> Option<String> {

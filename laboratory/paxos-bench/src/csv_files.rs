@@ -122,10 +122,13 @@ fn run_lines(point: &Measured) -> Vec<String> {
             add_line(metric.name(), Some(run.number(metric)), metric.unit());
         }
 
-        let histograms = [("", &run.latency), ("chosen_", &run.until_chosen), ("from_sending_", &run.from_sending)];
+        // An unanswered operation's latency only shows when the benchmark stopped waiting.
+        let latency = Some(&run.latency).filter(|_| !run.has_unanswered_operations());
+        let histograms =
+            [("", latency), ("chosen_", Some(&run.until_chosen)), ("from_sending_", Some(&run.from_sending))];
         for (prefix, times) in histograms {
             for (name, fraction) in [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("p99.9", 0.999), ("max", 1.0)] {
-                add_line(&format!("{prefix}{name}"), quantile_ms(times, fraction), "ms");
+                add_line(&format!("{prefix}{name}"), times.and_then(|times| quantile_ms(times, fraction)), "ms");
             }
         }
     }

@@ -221,8 +221,8 @@ impl Column<'_> {
     }
 }
 
-/// The text in place of a bar whose run failed a validity check or never took place.
-const MISSING_BAR_TEXT: &str = "void, or not run";
+/// The text in place of a bar whose run failed a validity check, never took place or didn't measure it.
+const MISSING_BAR_TEXT: &str = "no valid result";
 
 /// The number of rows, including headings, beyond which a chart may be split into two columns.
 const MAX_ROWS_IN_ONE_COLUMN: usize = 24;

@@ -42,7 +42,8 @@ fn points_table(chart: &Curves, curve: &Curve) -> Table {
     let mut rows = Vec::new();
     for (index, point) in curve.points.iter().enumerate() {
         if index % stride == 0 || index == last_index {
-            let cells = [point.x, point.y, point.low, point.high].map(format_plain);
+            let cells = [point.x, point.y, point.low, point.high]
+                .map(|value| if value.is_nan() { String::new() } else { format_plain(value) });
             rows.push(cells[..column_count].to_vec());
         }
     }
@@ -58,13 +59,13 @@ fn bar_table(chart: &Bars) -> Table {
     let mut rows = Vec::new();
     for (index, group) in chart.groups.iter().enumerate() {
         for series in &chart.series {
-            let numbers = match series.bars.get(index).copied().flatten() {
+            let numbers = match series.bars.get(index).copied().flatten().filter(|bar| !bar.value.is_nan()) {
                 Some(bar) => {
                     let expected = bar.theory.map(format_plain).unwrap_or_default();
                     [format_plain(bar.value), format_plain(bar.low), format_plain(bar.high), expected]
                 }
-                // The run failed a validity check (it is *void*) or never took place.
-                None => ["void, or not run", "", "", ""].map(str::to_owned),
+                // The run failed a validity check (it is *void*), never took place or didn't measure this.
+                None => ["no valid result", "", "", ""].map(str::to_owned),
             };
             rows.push([group.clone(), series.name.clone()].into_iter().chain(numbers).collect());
         }

@@ -152,4 +152,14 @@ fn unanswered_operations_count_as_overload_and_have_no_latency() {
     for name in ["p50", "p90", "p99", "mean"] {
         assert!(json["points"][0]["median"][name].is_number() && json["points"][1]["median"][name].is_null(), "{json}");
     }
+
+    let directory = tempfile::tempdir().unwrap();
+    let experiments = [experiment];
+    let pulse = Pulse::take(directory.path());
+    let report = report(&experiments, Vec::new(), &[]);
+    paxos_bench::write(directory.path(), &experiments, &report, (&pulse, &pulse)).unwrap();
+
+    let read = |name| std::fs::read_to_string(directory.path().join(name)).unwrap();
+    assert_eq!(read("runs.csv").matches(",p99,,ms").count(), 1);
+    assert!(!read("report.html").contains(">NaN<"));
 }

@@ -126,7 +126,7 @@ fn values_that_cannot_be_drawn_are_omitted_and_counted() {
     let series = vec![Series { name: "Raft".into(), hue: 0, bars }];
     let chart = Bars { y: Axis::default(), groups: vec!["3 nodes".into(), "5 nodes".into()], series };
     let svg = figure_with(Chart::Bars(chart)).svg();
-    assert!(svg.contains("1 value is left out") && svg.contains(">void, or not run</text>"));
+    assert!(svg.contains("1 value is left out") && svg.contains(">no valid result</text>"));
 }
 
 #[test]
