@@ -247,3 +247,14 @@ fn replay_panics_on_another_nodes_ballot() {
 fn replay_panics_on_a_duplicate_ballot() {
     electing_proposer(Request::Learn).replay(Record::Round(CURRENT_BALLOT));
 }
+
+#[test]
+fn the_retry_timer_waits_for_the_quorums_of_both_phases() {
+    for (promises, votes) in [(3, 1), (1, 3)] {
+        let quorums = Quorums::flexible(NodeSet::first(3), promises, votes).unwrap();
+        let proposer = Proposer::<char>::new(PROPOSER_ID, quorums);
+
+        assert_eq!(proposer.wait(Timer::Retry), Some(Wait::Decision));
+        assert!(proposer.is_quorum(NodeSet::first(3)) && !proposer.is_quorum(NodeSet::first(2)));
+    }
+}
