@@ -399,6 +399,10 @@ impl<R: Log, S: State> Process for Service<R, S> {
         self.replica.wait(timer.try_into().ok()?)
     }
 
+    fn is_late_reply(&self, message: &Self::Message) -> bool {
+        self.replica.is_late_reply(message)
+    }
+
     fn is_quorum(&self, nodes: NodeSet) -> bool {
         self.replica.is_quorum(nodes)
     }

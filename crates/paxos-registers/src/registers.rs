@@ -192,6 +192,10 @@ impl Process for Registers {
         self.replica.wait(timer)
     }
 
+    fn is_late_reply(&self, message: &Self::Message) -> bool {
+        self.replica.is_late_reply(message)
+    }
+
     fn is_quorum(&self, nodes: NodeSet) -> bool {
         self.replica.is_quorum(nodes)
     }

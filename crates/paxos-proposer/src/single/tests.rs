@@ -258,3 +258,22 @@ fn the_retry_timer_waits_for_the_quorums_of_both_phases() {
         assert!(proposer.is_quorum(NodeSet::first(3)) && !proposer.is_quorum(NodeSet::first(2)));
     }
 }
+
+#[test]
+fn only_replies_to_an_earlier_own_ballot_are_late() {
+    let refusal = |refused| Message::Refused { ballot: refused, promised: ballot(9, 1), phase: Phase::Elect };
+    let lateness = |proposer: &Proposer<char>, ballot| {
+        let replies =
+            [Message::Promise { ballot, accepted: None }, Message::Accepted { ballot, value: 'a' }, refusal(ballot)];
+        replies.map(|reply| proposer.is_late_reply(&reply))
+    };
+
+    let mut proposer = electing_proposer(Request::Propose('a'));
+    assert_eq!(lateness(&proposer, CURRENT_BALLOT), [false; 3]);
+    assert_eq!(lateness(&proposer, ballot(2, 1)), [false; 3]);
+    assert_eq!(lateness(&proposer, ballot(1, 2)), [true; 3]);
+
+    // Once the current ballot has been refused, a late refusal no longer counts.
+    receive(&mut proposer, 1, refusal(CURRENT_BALLOT));
+    assert_eq!(lateness(&proposer, ballot(1, 2)), [true, true, false]);
+}

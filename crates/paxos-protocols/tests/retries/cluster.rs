@@ -30,6 +30,8 @@ pub(crate) struct Cluster<P: Process> {
     pub(crate) cut_off: NodeSet,
     /// The percentage of the other messages that is lost.
     pub(crate) loss_percent: u64,
+    /// A node whose outgoing messages take this much longer than the others.
+    pub(crate) distant_node: Option<(NodeId, Duration)>,
     /// The nodes that have received a request.
     pub(crate) proposers: NodeSet,
     /// The outputs of all nodes, each with its time and its node.
@@ -90,6 +92,7 @@ impl<P: Process<Timer: Timed>> Cluster<P> {
         Self {
             cut_off: NodeSet::EMPTY,
             loss_percent: 0,
+            distant_node: None,
             proposers: NodeSet::EMPTY,
             outputs: Vec::new(),
             sent: Vec::new(),
@@ -102,6 +105,11 @@ impl<P: Process<Timer: Timed>> Cluster<P> {
     /// The time of the thread that is furthest behind.
     pub(crate) fn now(&self) -> Duration {
         self.nodes.iter().map(|node| node.thread.clock).min().unwrap()
+    }
+
+    /// The times between consecutive messages in [`sent`](Self::sent).
+    pub(crate) fn send_intervals(&self) -> Vec<Duration> {
+        self.sent.windows(2).map(|pair| pair[1].0 - pair[0].0).collect()
     }
 
     /// Passes `request` to each of the node's drivers.
@@ -145,7 +153,11 @@ impl<P: Process<Timer: Timed>> Cluster<P> {
 
             self.message_count += 1;
             if !self.is_lost(from, to) {
-                let key = (time + self.one_way_delay, self.message_count);
+                let extra_delay = match self.distant_node {
+                    Some((node, delay)) if node == from => delay,
+                    _ => Duration::ZERO,
+                };
+                let key = (time + self.one_way_delay + extra_delay, self.message_count);
                 self.nodes[usize::from(to.0) - 1].inbox.insert(key, (decision, from, message));
             }
         }

@@ -4,6 +4,7 @@
 //! To see the times, run `cargo test -p paxos-protocols --test retries -- --nocapture`.
 
 mod cluster;
+mod late_replies;
 mod protocols;
 
 use std::{ops::RangeInclusive, time::Duration};
@@ -73,20 +74,16 @@ fn a_steady_stream_of_commands_is_decided_on_a_slow_link() {
 
 #[test]
 fn the_first_attempt_of_every_request_has_the_configured_timeout() {
-    let mut cluster = Cluster::new(Setup::new(2, 0), paxos_basic::Replica::<Value>::create);
+    let mut cluster = Cluster::new(Setup::new(1_000, 0), paxos_basic::Replica::<Value>::create);
     for _ in 0..3 {
-        cluster.cut_off = NodeSet::only(N1);
         cluster.sent.clear();
         cluster.request(N1, &single::Request::Learn);
         cluster.run_for(60 * SECOND);
 
-        let intervals: Vec<_> = cluster.sent.windows(2).map(|pair| pair[1].0 - pair[0].0).collect();
-        assert!(with_tick_delay(Timeouts::default().retry).contains(&intervals[0]), "{intervals:?}");
-        assert!(intervals[6..].iter().all(|interval| *interval >= SECOND / 2), "no backoff: {intervals:?}");
-
-        cluster.cut_off = NodeSet::EMPTY;
-        cluster.run_for(3 * SECOND);
+        // The read succeeds only once the timeout exceeds the round trip.
         assert!(matches!(cluster.outputs.pop(), Some((_, N1, single::Output::NothingChosen { .. }))));
+        let intervals = cluster.send_intervals();
+        assert!(with_tick_delay(Timeouts::default().retry).contains(&intervals[0]), "{intervals:?}");
     }
 }
 
@@ -100,7 +97,7 @@ fn an_idle_log_reports_its_progress_at_the_configured_interval() {
     cluster.run_for(30 * SECOND);
     cluster.sent.clear();
     cluster.run_for(10 * SECOND);
-    let intervals: Vec<_> = cluster.sent.windows(2).map(|pair| pair[1].0 - pair[0].0).collect();
+    let intervals = cluster.send_intervals();
     let expected = with_tick_delay(Timeouts::default().election);
     assert!(intervals.len() > 20 && intervals.iter().all(|interval| expected.contains(interval)), "{intervals:?}");
 }
