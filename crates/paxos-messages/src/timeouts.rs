@@ -12,10 +12,11 @@ use crate::{multi, single};
 pub struct Timeouts {
     /// The interval between a leader's heartbeats.
     pub heartbeat: Duration,
-    /// The election timeout. The driver picks a random duration from this range each time it sets the timer.
+    /// The election timeout. The leaderless logs of Basic and Fast Paxos use it for their retries instead. The driver
+    /// picks a random duration from this range, which it may first adapt to the delays that it observes.
     pub election: RangeInclusive<Duration>,
-    /// How long a proposer in a leaderless protocol waits before retrying with a higher ballot. The driver picks a
-    /// random duration from this range each time it sets the timer.
+    /// How long a proposer in the other leaderless protocols waits before it retries. The driver picks a random
+    /// duration from this range, which it may first lengthen if replies are slow.
     pub retry: RangeInclusive<Duration>,
 }
 

@@ -62,8 +62,8 @@
 //! the next page of a long reply.
 //!
 //! For the single-decree proposer, also set and cancel the `timers`. When `Retry` fires, pass it to `step`, and the
-//! proposer opens a higher ballot. That discards the promises received so far, so lengthen the timeout after each
-//! retry, or a slow link or disk can prevent a decision forever.
+//! proposer opens a higher ballot. That discards the promises received so far, so lengthen the timeout if replies
+//! [arrive too late](paxos_process::Process::is_late_reply), or a slow link or disk can prevent a decision forever.
 //!
 //! For the Multi-Paxos proposer, call [`retransmit_lost`](multi::Proposer::retransmit_lost) at regular intervals, so
 //! that the leader retransmits proposals that don't have enough votes yet. Passing the `Heartbeat` timer to `step` does
@@ -128,6 +128,9 @@
 //!   Otherwise a promise or vote for one decision can be counted for another.
 //! - **Acceptors must not forget a finished decision** while any client can still ask about it. They would report that
 //!   they have never voted, and a second value could be chosen.
+//! - **A read is a rival proposer.** Each `Request::Learn` opens a higher ballot until a value is known, so a node that
+//!   reads in a tight loop can keep another node's proposal from ever finishing. Pause between reads for longer than
+//!   the retry timeout. With the default timeouts, a quarter of a second was enough on a local network.
 //! - **Queue new reads until the current one is answered.** If another `Request::Learn` arrives during a ballot, the
 //!   proposer opens a new ballot before it reports `NothingChosen`, because that answer could be stale for the later
 //!   read. Reads that keep overlapping therefore get no answer until a value is proposed.

@@ -41,7 +41,9 @@ pub(crate) struct Propose {
 
 /// Print the value that a `node basic` cluster has chosen, without proposing one
 ///
-/// If the node you contact doesn't know the chosen value, it asks the other nodes for their votes.
+/// If the node you contact doesn't know the chosen value, it asks the other nodes for their votes. That takes a new
+/// ballot, so running this command in a tight loop can keep `propose` at another node from ever finishing. Pause
+/// between reads: a quarter of a second is usually enough on a local network.
 #[derive(clap::Args)]
 #[command(after_help = LEARN_HELP)]
 pub(crate) struct Learn {
@@ -205,8 +207,12 @@ impl RequestOptions {
         let id = client.node();
         client.ask(request, deadline).map_err(|error| match error {
             ClientError::TimedOut => {
-                let help =
+                let mut help =
                     format!("help: check that enough nodes for a quorum are running and that {id} can reach them");
+                if matches!(request, Request::Propose(_)) {
+                    help += "\nhelp: if you run `learn` in a loop, pause between reads, because each one interrupts \
+                             proposals at other nodes";
+                }
                 report_unknown(format!("{id} did not respond within {:?}, so {unknown_outcome}\n{help}", self.timeout))
             }
             ClientError::Dismissed(_) => {

@@ -72,6 +72,7 @@ fn without_a_majority_the_outcome_is_unknown() {
         run_with_retries(&mut paxos(&format!("propose --to {running_address} --timeout 2s blue")));
     assert_eq!((code, stdout.as_str()), (EXIT_UNKNOWN, ""), "{stderr}");
     assert!(stderr.contains("n1 did not respond within") && stderr.contains("outcome is unknown"), "{stderr}");
+    assert!(stderr.contains("help: if you run `learn` in a loop, pause between reads"), "{stderr}");
 
     assert_exit(
         &mut paxos(&format!("propose --to {killed_address} --timeout 20s blue")),
