@@ -295,7 +295,7 @@ impl Measured {
             setting.faults.iter().all(|(at, _)| *at == 0) && setting.flaws().all(|flaw| flaw.loss() == 0.0);
 
         // If some operations were never answered, there is no latency to derive a length from.
-        if is_undisturbed && !setting.is_counted() && !self.has_unanswered_operations() {
+        if is_undisturbed && !setting.is_counted() && self.has_known_latency() {
             let slow_latency = (self.value_of("p99").max(self.value_of("mean")) * MILLISECOND as f64) as Time;
             let time_for_enough_operations = (MIN_TOTAL_OPERATIONS / self.value_of("answered") * SECOND as f64) as Time;
             let time_for_sequential_operations = slow_latency.saturating_mul(MIN_SEQUENTIAL_OPERATIONS);

@@ -1,5 +1,6 @@
 //! Exports a comparison's measurements as CSV files, from which readers can draw their own figures. A field is empty if
-//! nothing was measured or if the run is *void*, that is, if it failed a correctness check.
+//! nothing was measured or if the run is *void*, that is, if it failed a correctness check. A latency is also empty if
+//! some operations never got a response.
 //!
 //! | file | one line per | specific columns |
 //! |---|---|---|
@@ -122,8 +123,7 @@ fn run_lines(point: &Measured) -> Vec<String> {
             add_line(metric.name(), Some(run.number(metric)), metric.unit());
         }
 
-        // An unanswered operation's latency only shows when the benchmark stopped waiting.
-        let latency = Some(&run.latency).filter(|_| !run.has_unanswered_operations());
+        let latency = run.known_latency(None);
         let histograms =
             [("", latency), ("chosen_", Some(&run.until_chosen)), ("from_sending_", Some(&run.from_sending))];
         for (prefix, times) in histograms {
@@ -172,12 +172,13 @@ fn region_lines(point: &Measured) -> Vec<String> {
     let mut lines = Vec::new();
     for run in valid_runs(point) {
         let seed = run.seed;
-        for (region, times) in setting.clients.iter().zip(&run.places) {
+        for (index, (region, operations)) in setting.clients.iter().zip(&run.places).enumerate() {
             let region = setting.network.regions.get(*region).map_or_else(String::new, |name| escape(name));
-            let mean = format_number((!times.is_empty()).then(|| times.mean() / 1_000.0));
-            let [p50, p90, p99, max] =
-                [0.5, 0.9, 0.99, 1.0].map(|fraction| format_number(quantile_ms(times, fraction)));
-            lines.push(format!("{seed},{region},{},{mean},{p50},{p90},{p99},{max}", times.len()));
+            let times = run.known_latency(Some(index)).filter(|times| !times.is_empty());
+            let mean = format_number(times.map(|times| times.mean() / 1_000.0));
+            let [p50, p90, p99, max] = [0.5, 0.9, 0.99, 1.0]
+                .map(|fraction| format_number(times.and_then(|times| quantile_ms(times, fraction))));
+            lines.push(format!("{seed},{region},{},{mean},{p50},{p90},{p99},{max}", operations.len()));
         }
     }
     lines

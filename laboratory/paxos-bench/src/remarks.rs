@@ -76,7 +76,8 @@ impl Measured {
         };
         let mut regions = clients.iter().enumerate().filter(|_| has_regions);
         let overall_halves = self.mean_halves(|run| run.halves)?;
-        overall_halves.describe_drift().or_else(|| regions.find_map(change_in_region))
+        let drift = overall_halves.describe_drift().or_else(|| regions.find_map(change_in_region))?;
+        Some(if self.has_known_latency() { drift } else { "some operations never got a response".to_owned() })
     }
 
     fn is_served_by_one_node(&self) -> bool {

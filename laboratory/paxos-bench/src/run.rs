@@ -170,6 +170,18 @@ impl Run {
         self.number(Metric::Unanswered) > 0.0
     }
 
+    /// Returns the latencies of one region (an index into [`places`](Self::places)), or of all regions for `None`.
+    /// Every table, figure and summary file must get its latencies from this method.
+    ///
+    /// They are unknown if any operation got no response, because they would only show when the benchmark stopped
+    /// waiting. This applies to all regions, because the run doesn't record where such operations were due.
+    pub(crate) fn known_latency(&self, region: Option<usize>) -> Option<&Times> {
+        if self.has_unanswered_operations() {
+            return None;
+        }
+        region.map_or(Some(&self.latency), |index| self.places.get(index))
+    }
+
     /// Whether no client received a response from `at` until the end of the measurement. `at` counts from the start of
     /// the measurement, and is rounded down to a tenth of a second.
     pub(crate) fn is_silent_from(&self, at: Time) -> bool {

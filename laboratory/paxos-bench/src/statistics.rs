@@ -86,7 +86,8 @@ pub(crate) fn estimate(runs: &[Run], statistic: Statistic<'_>) -> Estimate {
     Estimate { value, low: quantile(0.025).min(value), high: quantile(0.975).max(value) }
 }
 
-/// Returns a statistic that computes a latency percentile in milliseconds, over the operations of all runs.
+/// Returns a statistic that computes a latency percentile in milliseconds, over the operations of all runs. Unlike
+/// [`statistic`], it counts an operation without a response up to the time when the benchmark stopped waiting.
 pub fn percentile(percent: f64) -> impl Fn(&[&Run]) -> f64 {
     move |runs| percentile_ms(&Times::pool(runs.iter().map(|run| &run.latency)), percent)
 }
@@ -168,14 +169,22 @@ pub fn statistic(name: &str) -> Number {
     match (parse_metric(name), metric_and_percent, parse_percent(name)) {
         (Some(metric), ..) => Box::new(median(metric)),
         (_, Some((metric, percent)), _) => Box::new(percentile_over_runs(metric, percent)),
-        (.., Some(percent)) => if_all_answered(percentile(percent)),
+        (.., Some(percent)) => if_latency_is_known(None, percentile(percent)),
         _ if name == "committed" => Box::new(|runs| mean_of_regions(runs, |run| &run.places_until_chosen)),
-        _ => if_all_answered(|runs| mean_of_regions(runs, |run| &run.places)),
+        _ => if_latency_is_known(None, |runs| mean_of_regions(runs, |run| &run.places)),
     }
 }
 
-fn if_all_answered(latency: impl Fn(&[&Run]) -> f64 + 'static) -> Number {
-    Box::new(move |runs| if runs.iter().any(|run| run.has_unanswered_operations()) { f64::NAN } else { latency(runs) })
+/// Returns the statistic for the mean latency in one region, which is NaN under the same condition as in [`statistic`].
+pub(crate) fn mean_in_region(index: usize) -> Number {
+    if_latency_is_known(Some(index), mean_of(move |run| &run.places[index]))
+}
+
+fn if_latency_is_known(region: Option<usize>, latency: impl Fn(&[&Run]) -> f64 + 'static) -> Number {
+    Box::new(move |runs| {
+        let is_known = runs.iter().all(|run| run.known_latency(region).is_some());
+        if is_known { latency(runs) } else { f64::NAN }
+    })
 }
 
 /// The number of bootstrap samples for an interval. Fewer are used above 100 runs, because each sample takes longer.

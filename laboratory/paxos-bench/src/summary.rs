@@ -181,6 +181,8 @@ impl Entry {
             Err("stalls")
         } else if point.is_overloaded() && !situation.is_throughput() {
             Err("overloaded")
+        } else if estimate.value.is_nan() {
+            Err("unknown")
         } else {
             Ok(estimate)
         };

@@ -2,8 +2,8 @@
 //! is a *point*: one protocol with one setting.
 
 use crate::{
-    Estimate, Experiment, Fault, Measured, Metric, Region, Run, mean_of, median, numbers::group_digits, percentile_of,
-    scope::Scope, statistic, warnings::Warning,
+    Estimate, Experiment, Fault, Measured, Metric, Region, Run, median, numbers::group_digits, percentile_of,
+    scope::Scope, statistic, statistics::mean_in_region, warnings::Warning,
 };
 
 impl Measured {
@@ -16,24 +16,33 @@ impl Measured {
         }
     }
 
-    /// Returns the mean latency, in milliseconds, of each region that had operations.
+    /// Returns the mean latency, in milliseconds, of each region that isn't [idle](Self::is_region_idle). It is NaN if
+    /// it is unknown.
     pub(crate) fn region_latencies(&self) -> Vec<(Region, f64)> {
-        if !self.holds() || self.has_unanswered_operations() {
+        if !self.holds() {
             return Vec::new();
         }
 
         let setting = &self.cell.setting;
         let region_names = &setting.network.regions;
-        let has_operations =
-            |index: usize| self.runs.iter().any(|run| run.places.get(index).is_some_and(|times| !times.is_empty()));
 
         let mut latencies: Vec<(Region, f64)> = Vec::new();
-        for (index, region) in setting.clients.iter().enumerate().filter(|(index, _)| has_operations(*index)) {
+        for (index, region) in setting.clients.iter().enumerate().filter(|(index, _)| !self.is_region_idle(*index)) {
             if latencies.iter().all(|(listed, _)| region_names[*listed] != region_names[*region]) {
-                latencies.push((*region, self.number(&mean_of(|run| &run.places[index]))));
+                latencies.push((*region, self.number(&mean_in_region(index))));
             }
         }
         latencies
+    }
+
+    /// Returns whether the region at `index` is known to have had no operations.
+    pub(crate) fn is_region_idle(&self, index: usize) -> bool {
+        self.runs.iter().all(|run| run.known_latency(Some(index)).is_some_and(|times| times.is_empty()))
+    }
+
+    /// Returns whether every run's latency is [known](Run::known_latency).
+    pub(crate) fn has_known_latency(&self) -> bool {
+        self.runs.iter().all(|run| run.known_latency(None).is_some())
     }
 
     /// Returns whether an outage lasted until the end of a run.
@@ -48,13 +57,8 @@ impl Measured {
     pub(crate) fn is_overloaded(&self) -> bool {
         let is_late = self.number(&median(Metric::InTime)) < MIN_IN_TIME_PERCENT;
         // If no operation had to wait for a client, the late ones are late only because the measurement is short.
-        let has_backlog = self.has_unanswered_operations() || is_late && self.waits_for_clients();
+        let has_backlog = self.runs.iter().any(Run::has_unanswered_operations) || is_late && self.waits_for_clients();
         self.cell.setting.is_open_loop() && has_backlog && !self.stays_down()
-    }
-
-    /// Returns whether the benchmark stopped waiting before every operation had a response.
-    pub(crate) fn has_unanswered_operations(&self) -> bool {
-        self.runs.iter().any(Run::has_unanswered_operations)
     }
 
     /// Returns the first line of [`why`](Self::why), worded for display. The remaining lines are a client history.
@@ -155,6 +159,7 @@ impl Experiment {
             let regions: Vec<_> = point
                 .region_latencies()
                 .iter()
+                .filter(|(_, mean)| !mean.is_nan())
                 .map(|(region, mean)| format!("{} {mean:.2}", network.name_of(*region)))
                 .collect();
             if regions.len() > 1 {

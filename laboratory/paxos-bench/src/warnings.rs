@@ -43,7 +43,7 @@ impl Results {
         let rules: [Rule<'_>; 5] = [
             (OVERLOADED_MESSAGE, &Measured::is_overloaded),
             ("Some operations never got a response, so the latency is unknown", &|point| {
-                scope.shows(&[Quantity::Median, Quantity::Mean, Quantity::P99]) && point.has_unanswered_operations()
+                scope.shows(&[Quantity::Median, Quantity::Mean, Quantity::P99]) && !point.has_known_latency()
             }),
             (&few_operations_message, &|point| scope.shows(&[Quantity::P99]) && has_few_operations(point)),
             ("A fault occurred during the warm-up, so part of its outage may not have been measured", &|point| {

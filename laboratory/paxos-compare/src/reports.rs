@@ -140,13 +140,9 @@ impl Baseline {
                 say(format!("  {row_name:name_width$} nothing to compare with"));
             }
 
-            for Difference { name: statistic, before, now, percent, low, high, change } in differences {
-                let (quantity, unit) =
-                    if statistic == "answered" { ("throughput", " ops/s") } else { (statistic, " ms") };
-                // A single run has no confidence interval.
-                let interval = if low.is_finite() { format!(" ({low:+.1}% to {high:+.1}%)") } else { String::new() };
-                let numbers = format!("{before:.2} to {now:.2}{unit}: {percent:+.1}%{interval}");
-                say(format!("  {row_name:name_width$} {quantity:10} {numbers}, {}", change.name()));
+            for difference in differences {
+                let quantity = if difference.name == "answered" { "throughput" } else { difference.name };
+                say(format!("  {row_name:name_width$} {quantity:10} {}", describe_difference(&difference)));
             }
         }
     }
@@ -155,5 +151,24 @@ impl Baseline {
     pub(super) fn changes_as_json(&self, experiment: &Experiment, point: &Measured) -> Value {
         let differences = self.find_same_scenario(experiment).map_or_else(Vec::new, |earlier| changes(earlier, point));
         Value::Object(differences.iter().map(|difference| (difference.name.to_owned(), json!(difference))).collect())
+    }
+}
+
+/// Formats both values, the change and the verdict, or says why there is no change to report.
+fn describe_difference(&Difference { name, before, now, percent, low, high, change }: &Difference) -> String {
+    let unit = if name == "answered" { "ops/s" } else { "ms" };
+    let reason = "because some operations never got a response";
+
+    match (before.is_nan(), now.is_nan()) {
+        (true, true) => format!("unknown both before and now, {reason}"),
+        (true, false) => format!("{now:.2} {unit} now, but unknown before, {reason}"),
+        (false, true) => format!("{before:.2} {unit} before, but unknown now, {reason}"),
+        // A change from zero has no percentage.
+        (false, false) if !percent.is_finite() => format!("{before:.2} to {now:.2} {unit}"),
+        (false, false) => {
+            // A single run has no confidence interval.
+            let interval = if low.is_finite() { format!(" ({low:+.1}% to {high:+.1}%)") } else { String::new() };
+            format!("{before:.2} to {now:.2} {unit}: {percent:+.1}%{interval}, {}", change.name())
+        }
     }
 }

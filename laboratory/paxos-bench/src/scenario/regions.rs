@@ -5,7 +5,10 @@ use paxos_plot::{Axis, Bars, Curve, Line, Point, Series};
 use paxos_quorums::Egalitarian;
 
 use super::THEORY_HUE;
-use crate::{Cell, MILLISECOND, Measured, Results, Setting, mean_of, statistics::statistic};
+use crate::{
+    Cell, MILLISECOND, Measured, Results, Setting,
+    statistics::{mean_in_region, statistic},
+};
 
 /// Returns a client's theoretical latency in milliseconds, which consists of two round trips: from the client to the
 /// node that serves it, and from that node to the farthest member of its nearest quorum. It assumes that commands
@@ -64,11 +67,10 @@ pub(super) fn latency_bars(y: Axis, results: &Results) -> Bars {
     let Setting { network, clients, .. } = &results.points[0].cell.setting;
     let to_series = |point: &Measured| {
         let bar_for_region = |index: usize| {
-            let latencies = point.runs.first()?.places.get(index)?;
-            if latencies.is_empty() {
+            if point.is_region_idle(index) {
                 return None;
             }
-            let estimate = point.estimate(&mean_of(|run| &run.places[index]))?;
+            let estimate = point.estimate(&mean_in_region(index))?;
             Some(estimate.to_bar(theoretical_latency(&point.cell, index)))
         };
         Series {

@@ -2,8 +2,10 @@
 
 use std::sync::atomic::AtomicBool;
 
-use paxos_bench::{Backend, Cell, Effort, Experiment, Pulse, Question, Results, report, scenario, validity};
-use paxos_plot::Section;
+use paxos_bench::{Backend, Cell, Effort, Experiment, Metric, Pulse, Question, Results, report, scenario, validity};
+use paxos_plot::{Chart, Section};
+use serde_json::Value;
+use tempfile::TempDir;
 
 use crate::{FROM_DUE_TIME, PARTIAL_SCENARIO, run_with_trials, scenario_points};
 
@@ -153,13 +155,39 @@ fn unanswered_operations_count_as_overload_and_have_no_latency() {
         assert!(json["points"][0]["median"][name].is_number() && json["points"][1]["median"][name].is_null(), "{json}");
     }
 
+    let [known, unknown] = [0, 1].map(|index| json["points"][index]["regions"].as_object().unwrap());
+    assert!(known.len() > 1 && known.keys().eq(unknown.keys()), "{json}");
+    assert!(known.values().all(Value::is_number) && unknown.values().all(Value::is_null), "{json}");
+
+    let directory = write_report(experiment);
+    let read = |name| std::fs::read_to_string(directory.path().join(name)).unwrap();
+    assert_eq!(read("runs.csv").matches(",p99,,ms").count(), 1);
+    assert!(!read("report.html").contains(">NaN<"));
+}
+
+#[test]
+fn no_region_has_a_latency_if_some_operations_are_unanswered() {
+    // Unlike above, many operations start, so each region has recorded some times.
+    let experiment = run_with_trials("custom", "multi", "rate=1000 network=regions batch=1");
+    let run = &experiment.results.points[0].runs[0];
+    assert!(run.number(Metric::Unanswered) > 0.0 && run.places.iter().all(|times| !times.is_empty()));
+    assert!(!experiment.table(FROM_DUE_TIME).contains("by region"));
+
+    let figure = experiment.shown.figures.iter().find(|figure| figure.title == "Latency by region").unwrap();
+    let Chart::Bars(chart) = &figure.chart else { panic!("expected a bar chart") };
+    let bars = &chart.series[0].bars;
+    assert!(bars.len() == 3 && bars.iter().all(|bar| bar.unwrap().value.is_nan()), "{bars:?}");
+
+    let directory = write_report(experiment);
+    let regions = std::fs::read_to_string(directory.path().join("regions.csv")).unwrap();
+    assert_eq!(regions.matches(",,,,,,").count(), 3, "{regions}");
+}
+
+fn write_report(experiment: Experiment) -> TempDir {
     let directory = tempfile::tempdir().unwrap();
     let experiments = [experiment];
     let pulse = Pulse::take(directory.path());
     let report = report(&experiments, Vec::new(), &[]);
     paxos_bench::write(directory.path(), &experiments, &report, (&pulse, &pulse)).unwrap();
-
-    let read = |name| std::fs::read_to_string(directory.path().join(name)).unwrap();
-    assert_eq!(read("runs.csv").matches(",p99,,ms").count(), 1);
-    assert!(!read("report.html").contains(">NaN<"));
+    directory
 }
