@@ -55,9 +55,11 @@ fn a_note_does_not_contradict_the_records_and_replies_in_its_run() {
     for (mutant, expected) in [
         // Both runs show the vote being written to a disk that is durable at once.
         ("G8", "in ballot b2.1, although it didn't have all of those slots on its disk"),
-        ("L1", "in ballot b1.1, and announced that at a moment when a restart would have lost it"),
+        ("L1", "in ballot b1.1, and announced it, but a restart wouldn't restore that vote"),
+        // Only the order of delivery matters, because a node may learn slots in any order.
+        ("M14", "n1 delivered `b` in s1, although it hadn't delivered s0"),
         // The run has no `Promise`.
-        ("E6", "n2 pre-accepted c1.2, and announced that"),
+        ("E6", "n2 pre-accepted c1.2, and announced it"),
         // Both runs have a reply that looks like a vote.
         ("E2", "no node had sent a vote (`PreAcceptOk` counts as a vote only if"),
         ("R3", "in term t2 (`Appended` counts as a vote only if"),
@@ -75,7 +77,7 @@ fn a_panic_is_printed_once_and_gets_no_guessed_note() {
     let (code, _, stderr) = run_text(&commands.replace("; ", "\n"));
 
     assert_eq!((code, notes(&stderr).len()), (1, 3), "{stderr}");
-    assert!(stderr.contains("but no longer had that after its restart"), "{stderr}");
+    assert!(stderr.contains("but its restart didn't restore that vote"), "{stderr}");
     assert_eq!(stderr.lines().filter(|line| line.starts_with("thread ")).count(), 1, "{stderr}");
     assert!(stderr.trim_end().ends_with("look at what the last steps did"), "{stderr}");
 }

@@ -14,7 +14,7 @@ use paxos_messages::{Fact, Vote};
 use paxos_process::NodeId;
 
 use self::{
-    events::{Action, Event, Tally},
+    events::{Action, Event, Missing, Tally},
     evidence::Evidence,
     wording::Vocabulary,
 };
@@ -112,14 +112,14 @@ fn gather<'a, P: Scriptable>(
         is_valid: history.wanted().contains(&vote.value),
     });
     let culprit = invariant.violators(history).iter().next();
-    let is_missing = |event: &&Event| Some(event.node) == culprit && !is_on_disk(world, event);
+    let mut culprit_events = events.iter().rev().filter(|event| Some(event.node) == culprit);
 
     Evidence {
         events,
         choice_start,
         tallies: tallies.collect(),
         culprit,
-        missing_from_disk: events.iter().rfind(is_missing),
+        missing_from_disk: culprit_events.find_map(|event| Some((event, missing_from_disk(world, event)?))),
         lacks_settled_slots: culprit.is_some_and(|node| lacks_settled_slots(world, node, events)),
         unordered: history.unordered(),
         two_results: history.two_answers().map(|(slot, results)| (slot, results.map(str::to_owned))),
@@ -128,14 +128,23 @@ fn gather<'a, P: Scriptable>(
     }
 }
 
-/// Whether a restart would now restore the promise or vote in `event`. Other events need nothing from the disk.
-fn is_on_disk<P: Scriptable>(world: &World<P>, event: &Event) -> bool {
-    let Some((slot, ballot)) = event.commitment() else { return true };
+/// Returns what a restart wouldn't now restore of the promise or vote in `event`. Other events need nothing from the
+/// disk.
+fn missing_from_disk<P: Scriptable>(world: &World<P>, event: &Event) -> Option<Missing> {
+    let (slot, ballot) = event.commitment()?;
     let disk = world.disk(event.node).memory_of(slot, slot);
     let history = world.history();
 
     let is_vote = matches!(event.action, Action::Voted(..));
-    history.keeps_promise(&disk, slot, ballot) && (!is_vote || history.keeps_vote(&disk, slot, ballot))
+    if is_vote && !history.keeps_vote(&disk, slot, ballot) {
+        Some(Missing::Vote)
+    } else if history.keeps_promise(&disk, slot, ballot) {
+        None
+    } else if is_vote {
+        Some(Missing::ImpliedPromise(ballot))
+    } else {
+        Some(Missing::Promise(ballot))
+    }
 }
 
 fn lacks_settled_slots<P: Scriptable>(world: &World<P>, node: NodeId, events: &[Event]) -> bool {

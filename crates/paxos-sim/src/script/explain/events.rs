@@ -22,6 +22,15 @@ pub(super) enum Action {
     Restarted,
 }
 
+/// The part of an event that a node wouldn't have after a restart.
+#[derive(Clone, Copy)]
+pub(super) enum Missing {
+    Promise(Ballot),
+    Vote,
+    /// The node would have its vote, but wouldn't refuse lower ballots.
+    ImpliedPromise(Ballot),
+}
+
 /// The votes for one value in one slot and ballot.
 pub(super) struct Tally {
     pub(super) slot: Slot,

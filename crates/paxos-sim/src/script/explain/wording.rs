@@ -3,7 +3,7 @@
 use paxos_messages::{Ballot, CommandId, Slot, Vote};
 use paxos_process::NodeSet;
 
-use super::events::{Action, Event, Tally};
+use super::events::{Action, Event, Missing, Tally};
 
 /// The invariants treat every protocol as Paxos, but a reader of the run sees the protocol's own messages.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -62,6 +62,17 @@ impl Vocabulary {
             Action::StartedRead(read) => format!("{node} received read {read}"),
             Action::ServedRead(read) => format!("{node} served read {read}"),
             Action::Restarted => format!("{node} restarted"),
+        }
+    }
+
+    /// Names the `missing` part of an event that [`describe`](Self::describe) has just described.
+    pub(super) fn describe_missing(self, missing: Missing) -> String {
+        match (missing, self) {
+            (Missing::Vote, _) | (Missing::Promise(_), Self::Raft) => "that vote".to_owned(),
+            (Missing::Promise(Ballot::FAST), Self::Egalitarian) => "that command".to_owned(),
+            (Missing::Promise(_), _) => "that promise".to_owned(),
+            (Missing::ImpliedPromise(ballot), Self::Raft) => format!("its current term, {}", self.ballot_name(ballot)),
+            (Missing::ImpliedPromise(ballot), _) => format!("the promise of {ballot} that a vote implies"),
         }
     }
 
