@@ -136,6 +136,7 @@ fn search<P: Checkable + Scriptable>(mut run: Run<P>, scenario: &Scenario) -> Re
 
 const SEARCH_NOTES: &str = "\
 * starts from a prepared state, and counts its steps from there
+note: each search adds only a few fixed requests, and at most one timeout, one crash and one duplicate
 note: messages can be lost or reordered, but requests are in order and a node receives its own messages immediately
 note: not covered: `learn` requests, other quorums, compaction, batching, lost disks and membership changes";
 

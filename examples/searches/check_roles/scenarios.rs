@@ -114,7 +114,7 @@ pub(crate) const SINGLE_DECREE: &[Scenario] = &[
 /// The scenarios for both versions of Multi-Paxos.
 pub(crate) const LOG: &[Scenario] = &[
     Scenario {
-        description: "one leader, with a crash",
+        description: "one leader and one command, with a crash but no timeout",
         requests: &[(1, "campaign"), (1, "propose a")],
         crashes: 1,
         ..NO_EVENTS

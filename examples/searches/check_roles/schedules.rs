@@ -169,4 +169,28 @@ pub(crate) const LOG: &[Schedule] = &[
         ],
         ..COMMANDS
     },
+    Schedule {
+        description: "a later slot is chosen while a minority has voted in an earlier one",
+        nodes: 5,
+        commands: &[
+            "# Only n1 and n2 vote for a, in s0. All nodes vote for b, in s1.",
+            "request n1 campaign; stabilize; cut n1 n3; cut n1 n4; cut n1 n5; request n1 propose a; stabilize",
+            "heal; request n1 propose b; stabilize",
+        ],
+        ..COMMANDS
+    },
+    Schedule {
+        description: "a leader restarts with a hole in its log",
+        commands: &[
+            "# Only n1 votes for a, in s0. All nodes vote for b, in s1.",
+            "request n1 campaign; stabilize; cut n1 n2; cut n1 n3; request n1 propose a",
+            "heal; request n1 propose b; stabilize; crash n1; restart n1; request n1 campaign",
+        ],
+        ..COMMANDS
+    },
+    Schedule {
+        description: "a follower has promised a higher ballot in a failed election",
+        commands: &["request n1 campaign; stabilize; cut n3; request n3 campaign; request n1 propose a; stabilize"],
+        ..COMMANDS
+    },
 ];

@@ -73,6 +73,17 @@ const EDITS: &[[&str; 5]] = &[
         "2 * voters.len() >= self.quorums.members().len()", "violated: OnlyChosenIsLearned"],
     ["small", "paxos-small/src/replica.rs", "self.quorums.is_phase2(voters.with(from))",
         "2 * voters.with(from).len() >= self.nodes.len()", "violated: OnlyChosenIsLearned"],
+    ["small", "paxos-small/src/replica.rs", "chosen_below: self.delivered });",
+        "chosen_below: Slot(self.chosen.len() as u64) });", "violated: OnlyChosenIsLearned"],
+    ["small", "paxos-small/src/replica.rs", "let next = self.delivered;",
+        "let next = self.chosen.keys().next_back().map_or(Slot(0), |slot| slot.next());",
+        "a leader restarts with a hole in its log"],
+    ["multi", "paxos-proposer/src/multi.rs", "if self.opened < Some(promised) && self.leads().is_some() {", "if false {",
+        "a follower has promised a higher ballot"],
+    // The vote is stored and replayed, but no longer counts as a promise after a restart.
+    ["basic", "paxos-acceptor/src/single.rs",
+        "self.promised = Some(vote.ballot);\n                self.accepted = Some(vote);", "self.accepted = Some(vote);",
+        "a restart wouldn't restore the promise of b"],
 ];
 
 /// These runs fail before any message has reached another node, so their diagrams have no arrows.
