@@ -1,8 +1,12 @@
-//! Builds the top-level clap command and its `--help` page, which lists the subcommands in groups.
+//! Builds the top-level clap command and its `--help` page, which lists the subcommands in groups. Also
+//! corrects a tip in clap's errors.
 
-use std::fmt::Write as _;
+use std::{ffi::OsString, fmt::Write as _};
 
-use clap::{Command, Subcommand};
+use clap::{
+    Arg, Command, Subcommand,
+    error::{ContextKind, ContextValue, ErrorKind},
+};
 use paxos_server::tools::command_line::adapted;
 
 use crate::{IntroCommand, Laboratory, LaboratoryCommand, StoreCommand, protocol, version::VERSION};
@@ -55,6 +59,32 @@ pub fn command(laboratory: &Laboratory) -> Command {
 
     let root = root.help_template(template).mut_subcommands(protocol::add_protocol_option);
     adapted(root) // applies the command-line conventions that the project's programs share
+}
+
+/// If `error` rejects an option's value because it starts with a hyphen, suggests `--option=VALUE`. clap's own tip,
+/// `-- VALUE`, works only for positional arguments.
+pub(crate) fn correct_hyphen_tip(mut error: clap::Error, program: &Command, args: &[OsString]) -> clap::Error {
+    let Some(ContextValue::String(rejected)) = error.get(ContextKind::InvalidArg) else { return error };
+    if error.kind() != ErrorKind::UnknownArgument || error.get(ContextKind::Suggested).is_none() {
+        return error;
+    }
+
+    let args: Vec<_> = args.iter().map(|arg| arg.to_string_lossy()).collect();
+    let command = args.iter().fold(program, |command, arg| command.find_subcommand(&**arg).unwrap_or(command));
+    let takes_value = |name: &str| {
+        let is_match = |option: &Arg| option.get_long() == Some(name) && option.get_action().takes_values();
+        command.get_arguments().any(is_match)
+    };
+
+    for pair in args.windows(2) {
+        let [option, value] = pair else { continue };
+        if value.starts_with(rejected) && option.strip_prefix("--").is_some_and(takes_value) {
+            let tip = format!("to pass '{value}' as the value of '{option}', use '{option}={value}'");
+            error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
+            break;
+        }
+    }
+    error
 }
 
 /// Formats one section of the help page: the title, followed by a line for each subcommand in `S`.

@@ -97,7 +97,7 @@ unknown; 4 the command failed: nothing was written.")]
         #[arg(allow_negative_numbers = true)]
         value: String,
         /// Value that the key must currently have
-        #[arg(long, group = "now")]
+        #[arg(long, group = "now", allow_negative_numbers = true)]
         expect: Option<String>,
         /// Require that the key currently has no value
         #[arg(long, group = "now")]

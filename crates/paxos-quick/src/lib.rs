@@ -168,7 +168,7 @@ pub fn parse(program: &mut clap::Command, mut args: Vec<OsString>) -> Result<cla
         lower_subcommands(program, &mut args);
         protocol::rewrite_args(program, &mut args);
     }
-    program.try_get_matches_from_mut(args)
+    program.try_get_matches_from_mut(&args).map_err(|error| help::correct_hyphen_tip(error, program, &args))
 }
 
 /// A function that implements `paxos lab`.
