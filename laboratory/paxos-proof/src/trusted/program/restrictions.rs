@@ -70,5 +70,5 @@ const RESERVED_NAMES: &str =
     all exists implies ever SLOT any note votes_from value_in";
 
 const PROCESS_METHODS: &str =
-    "step replay checkpoint step_all parts record_parts bulk awaited wait is_quorum past past_in
+    "step replay checkpoint step_all parts record_parts bulk awaited wait is_quorum is_late_reply past past_in
     missing_past times_shrunk";
