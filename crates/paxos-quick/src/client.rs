@@ -41,9 +41,9 @@ pub(crate) struct Propose {
 
 /// Print the value that a `node basic` cluster has chosen, without proposing one
 ///
-/// If the node you contact doesn't know the chosen value, it asks the other nodes for their votes. That takes a new
+/// If the node you contact doesn't know the chosen value, it asks the other nodes for their votes. That requires a new
 /// ballot, so running this command in a tight loop can keep `propose` at another node from ever finishing. Pause
-/// between reads: a quarter of a second is usually enough on a local network.
+/// between reads: a quarter of a second was enough on a local network.
 #[derive(clap::Args)]
 #[command(after_help = LEARN_HELP)]
 pub(crate) struct Learn {
