@@ -59,7 +59,7 @@ fn a_note_does_not_contradict_the_records_and_replies_in_its_run() {
         // Only the order of delivery matters, because a node may learn slots in any order.
         ("M14", "n1 delivered `b` in s1, although it hadn't delivered s0"),
         // The run has no `Promise`.
-        ("E6", "n2 pre-accepted c1.2, and announced it"),
+        ("E6", "n2 pre-accepted c1.2, and announced it, but a restart wouldn't restore that command"),
         // Both runs have a reply that looks like a vote.
         ("E2", "no node had sent a vote (`PreAcceptOk` counts as a vote only if"),
         ("R3", "in term t2 (`Appended` counts as a vote only if"),
