@@ -4,6 +4,7 @@ use crate::{
     Results, Scenario, Setting, Shown, Time,
     results::build_id,
     scenario::{custom_figures, start_throughput_axes_at_zero},
+    statistics::UNKNOWN_VALUE,
     window::format_time,
 };
 
@@ -57,7 +58,7 @@ impl Experiment {
         }
         // Results saved by an earlier version may be missing a curve that a claim needs.
         if experiment.results.program != build_id() {
-            experiment.shown.claims.retain(|claim| !claim.found.contains("NaN"));
+            experiment.shown.claims.retain(|claim| !claim.found.contains(UNKNOWN_VALUE));
         }
         experiment
     }

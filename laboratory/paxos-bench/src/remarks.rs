@@ -76,8 +76,7 @@ impl Measured {
         };
         let mut regions = clients.iter().enumerate().filter(|_| has_regions);
         let overall_halves = self.mean_halves(|run| run.halves)?;
-        let drift = overall_halves.describe_drift().or_else(|| regions.find_map(change_in_region))?;
-        Some(if self.has_known_latency() { drift } else { "some operations never got a response".to_owned() })
+        overall_halves.describe_drift().or_else(|| regions.find_map(change_in_region))
     }
 
     fn is_served_by_one_node(&self) -> bool {
@@ -159,8 +158,8 @@ impl Results {
             remarks.extend(applies.then(|| (sentence.into(), details)));
         };
 
-        // An overloaded row gets a separate warning.
-        if let Some(reason) = point.unsteady_reason().filter(|_| !point.is_overloaded()) {
+        // A row that is overloaded or has no latency gets a separate warning.
+        if let Some(reason) = point.unsteady_reason().filter(|_| !point.is_overloaded() && point.has_known_latency()) {
             remark_if(true, UNSTEADY_MESSAGE, reason);
         }
 

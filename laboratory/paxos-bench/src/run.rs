@@ -171,7 +171,7 @@ impl Run {
     }
 
     /// Returns the latencies of one region (an index into [`places`](Self::places)), or of all regions for `None`.
-    /// Every table, figure and summary file must get its latencies from this method.
+    /// Tables, figures and CSV files report a latency only if this method returns one.
     ///
     /// They are unknown if any operation got no response, because they would only show when the benchmark stopped
     /// waiting. This applies to all regions, because the run doesn't record where such operations were due.

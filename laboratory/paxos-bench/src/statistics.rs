@@ -50,6 +50,10 @@ impl Estimate {
 
     /// Formats the value with `decimals` decimal places, followed by its margin if it is based on more than one run.
     pub(crate) fn format(&self, decimals: usize, run_count: usize) -> String {
+        if self.value.is_nan() {
+            return UNKNOWN_VALUE.to_owned();
+        }
+
         let margin = if run_count > 1 { format!(" ± {:.decimals$}", self.margin()) } else { String::new() };
         format!("{:.decimals$}{margin}", self.value)
     }
@@ -170,7 +174,9 @@ pub fn statistic(name: &str) -> Number {
         (Some(metric), ..) => Box::new(median(metric)),
         (_, Some((metric, percent)), _) => Box::new(percentile_over_runs(metric, percent)),
         (.., Some(percent)) => if_latency_is_known(None, percentile(percent)),
-        _ if name == "committed" => Box::new(|runs| mean_of_regions(runs, |run| &run.places_until_chosen)),
+        _ if name == "committed" => {
+            if_latency_is_known(None, |runs| mean_of_regions(runs, |run| &run.places_until_chosen))
+        }
         _ => if_latency_is_known(None, |runs| mean_of_regions(runs, |run| &run.places)),
     }
 }
@@ -187,6 +193,8 @@ fn if_latency_is_known(region: Option<usize>, latency: impl Fn(&[&Run]) -> f64 +
     })
 }
 
+/// Replaces a missing number in the text of an expected result.
+pub(crate) const UNKNOWN_VALUE: &str = "unknown";
 /// The number of bootstrap samples for an interval. Fewer are used above 100 runs, because each sample takes longer.
 const MAX_RESAMPLES: usize = 200;
 const MICROS_PER_MILLI: f64 = 1_000.0;

@@ -205,7 +205,8 @@ impl Entry {
             warnings.push("No request rate overloaded this protocol, so its peak may be higher".to_owned());
         }
 
-        estimate.value.is_finite().then_some(Self { protocol, result, runs: point.runs.len(), warnings })
+        let is_measured = estimate.value.is_finite() || !point.has_known_latency();
+        is_measured.then_some(Self { protocol, result, runs: point.runs.len(), warnings })
     }
 
     fn format(&self, is_winner: bool) -> String {

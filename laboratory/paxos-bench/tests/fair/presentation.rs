@@ -183,6 +183,24 @@ fn no_region_has_a_latency_if_some_operations_are_unanswered() {
     assert_eq!(regions.matches(",,,,,,").count(), 3, "{regions}");
 }
 
+#[test]
+fn summary_and_expected_results_say_that_a_latency_is_missing() {
+    let mut cells = scenario_points("regions", "multi", "");
+    for cell in &mut cells {
+        cell.setting = cell.setting.with_all("rate=1000 batch=1").unwrap();
+    }
+    cells.extend(scenario_points("regions", "cas", ""));
+    let experiment = run_quickly("regions", cells);
+    assert!(experiment.results.points.iter().any(|point| point.runs[0].number(Metric::Unanswered) > 0.0));
+
+    let claims = experiment.scenario.shows(&experiment.results).claims;
+    assert!(claims.iter().all(|claim| !claim.found.contains("NaN")), "{claims:?}");
+    assert!(claims.iter().any(|claim| claim.found.contains("unknown")), "{claims:?}");
+
+    let row = first_row(experiment);
+    assert!(row[0].starts_with("overloaded"), "{row:?}");
+}
+
 fn write_report(experiment: Experiment) -> TempDir {
     let directory = tempfile::tempdir().unwrap();
     let experiments = [experiment];
