@@ -61,29 +61,35 @@ pub fn command(laboratory: &Laboratory) -> Command {
     adapted(root) // applies the command-line conventions that the project's programs share
 }
 
-/// If `error` rejects an option's value because it starts with a hyphen, suggests `--option=VALUE`. clap's own tip,
-/// `-- VALUE`, works only for positional arguments.
-pub(crate) fn correct_hyphen_tip(mut error: clap::Error, program: &Command, args: &[OsString]) -> clap::Error {
-    let Some(ContextValue::String(rejected)) = error.get(ContextKind::InvalidArg) else { return error };
+/// Replaces clap's tip if `error` rejects a value because it starts with a hyphen. That tip, `-- VALUE`, doesn't work
+/// for an option's value, and it cuts a value such as `-abc` down to `-a`.
+pub(crate) fn correct_hyphen_tip(mut error: clap::Error, program: &mut Command, args: &[OsString]) -> clap::Error {
     if error.kind() != ErrorKind::UnknownArgument || error.get(ContextKind::Suggested).is_none() {
         return error;
     }
 
-    let args: Vec<_> = args.iter().map(|arg| arg.to_string_lossy()).collect();
-    let command = args.iter().fold(program, |command, arg| command.find_subcommand(&**arg).unwrap_or(command));
+    // The error doesn't give the argument's position, so find the shortest command line that has the same error.
+    let mut is_rejected = |last: usize| {
+        program.try_get_matches_from_mut(&args[..=last]).is_err_and(|other| other.kind() == ErrorKind::UnknownArgument)
+    };
+    let Some(index) = (1..args.len()).find(|index| is_rejected(*index)) else { return error };
+    let previous = args[index - 1].to_string_lossy();
+    let value = args[index].to_string_lossy();
+
+    let command = args[1..index].iter().fold(&*program, |command, arg| command.find_subcommand(arg).unwrap_or(command));
     let takes_value = |name: &str| {
         let is_match = |option: &Arg| option.get_long() == Some(name) && option.get_action().takes_values();
         command.get_arguments().any(is_match)
     };
 
-    for pair in args.windows(2) {
-        let [option, value] = pair else { continue };
-        if value.starts_with(rejected) && option.strip_prefix("--").is_some_and(takes_value) {
-            let tip = format!("to pass '{value}' as the value of '{option}', use '{option}={value}'");
-            error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
-            break;
-        }
-    }
+    let tip = if previous.strip_prefix("--").is_some_and(takes_value) {
+        format!("to pass '{value}' as the value of '{previous}', use '{previous}={value}'")
+    } else if value.starts_with("--") {
+        return error; // clap may have found this option in another subcommand
+    } else {
+        format!("to pass '{value}' as a value, use '-- {value}' after all options")
+    };
+    error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
     error
 }
 
