@@ -123,6 +123,39 @@ fn a_wrapper_that_does_not_report_late_replies_always_backs_off() {
     assert!(cluster.outputs.iter().any(|(_, node, output)| *node == N1 && Basic::is_answer(N1, output)));
 }
 
+#[test]
+fn progress_in_a_log_resets_the_doubling() {
+    // The wrapper makes the timeout double during an outage, so no link has to be slow.
+    let mut cluster = Cluster::new(Setup::new(2, 0), |id, members| Wrapper(BasicLog::create(id, members)));
+    cluster.cut_off = NodeSet::only(N1);
+    cluster.request(N1, &BasicLog::proposal(1));
+    cluster.run_for(30 * SECOND);
+
+    // End the outage just after a timeout, with a command that gets prompt replies. Otherwise the measured delay would
+    // lengthen the timeout too.
+    cluster.sent.clear();
+    while cluster.sent.is_empty() {
+        assert!(cluster.now() < 40 * SECOND, "the timer doesn't fire");
+        cluster.run_for(MILLISECOND);
+    }
+    cluster.cut_off = NodeSet::EMPTY;
+    cluster.request(N1, &BasicLog::proposal(2));
+    while !cluster.outputs.iter().any(|(_, node, output)| *node == N1 && BasicLog::is_answer(N1, output)) {
+        assert!(cluster.now() < 60 * SECOND, "the log makes no progress");
+        cluster.run_for(MILLISECOND);
+    }
+
+    cluster.cut_off = NodeSet::only(N1);
+    cluster.request(N1, &BasicLog::proposal(3));
+    cluster.sent.clear();
+    cluster.run_for(10 * SECOND);
+
+    // Each timeout sends one progress report.
+    cluster.sent.retain(|(_, message)| matches!(message, paxos_instances::Message::Learned { .. }));
+    let intervals = cluster.send_intervals();
+    assert!(with_tick_delay(Timeouts::default().election).contains(&intervals[0]), "{intervals:?}");
+}
+
 /// Lets n2 read every 100 ms. n1 proposes `offset` after one of the reads, and must decide within ten seconds.
 fn check_decision_despite_reads(cluster: &mut Cluster<Basic>, offset: Duration) {
     const READS_BEFORE_PROPOSAL: u32 = 20;
@@ -176,14 +209,14 @@ fn check_cas_recovery(nodes: u8, distant_node: Option<(NodeId, Duration)>, limit
 }
 
 /// A user's process that forwards `wait` and `is_quorum`, but not `is_late_reply`.
-struct Wrapper(Basic);
+struct Wrapper<P>(P);
 
-impl Process for Wrapper {
-    type Message = single::Message<Value>;
-    type Record = single::Record<Value>;
-    type Timer = single::Timer;
-    type Request = single::Request<Value>;
-    type Output = single::Output<Value>;
+impl<P: Process> Process for Wrapper<P> {
+    type Message = P::Message;
+    type Record = P::Record;
+    type Timer = P::Timer;
+    type Request = P::Request;
+    type Output = P::Output;
 
     fn step(&mut self, event: EventOf<Self>, out: &mut EffectsOf<Self>) {
         self.0.step(event, out);
