@@ -6,13 +6,20 @@ use std::{fs, path::Path};
 
 use paxos_testbed::reserve_address;
 
-use crate::local::{Local, transcript::run_transcript_in};
+use crate::{
+    local::{Local, transcript::run_transcript_in},
+    support::{Guard, paxos, run},
+};
 
 const STORED_FILES_PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stored");
 
 /// Each format version, with the protocols whose format was introduced or changed in it.
-const FORMAT_VERSIONS: [(&str, &[&str]); 3] =
-    [("v1", &["multi", "raft", "basic", "fast", "cas"]), ("v2", &["multi", "raft"]), ("v3", &[])];
+const FORMAT_VERSIONS: [(&str, &[&str]); 4] = [
+    ("v1", &["multi", "raft", "basic", "fast", "cas"]),
+    ("v2", &["multi", "raft"]),
+    ("v3", &[]),
+    ("v4", &["multi", "raft", "basic", "fast", "cas", "epaxos"]),
+];
 
 /// Copies a cluster's directory and assigns free local ports to its nodes.
 fn copy_cluster(source_directory: &Path, destination_directory: &Path) {
@@ -57,6 +64,26 @@ fn a_stored_cluster_still_has_all_its_keys() {
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn stored_runs_traces_and_histories_can_be_read() {
     run_transcript_in(tempfile::tempdir().unwrap().path(), "stored", &[("STORED", &format!("{STORED_FILES_PATH}/v1"))]);
+}
+
+#[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
+fn stored_recordings_of_tuned_nodes_replay() {
+    let directory = tempfile::tempdir().unwrap();
+    run_transcript_in(directory.path(), "stored_recordings", &[("STORED", &format!("{STORED_FILES_PATH}/v4"))]);
+}
+
+#[test]
+fn a_stored_single_decree_node_still_has_its_value() {
+    let directory = tempfile::tempdir().unwrap();
+    copy_cluster(&Path::new(STORED_FILES_PATH).join("v4/decree"), directory.path());
+
+    let address = reserve_address();
+    let node = Guard::spawn(paxos(&format!("node basic --id 1 --peers 1={address} --data")).arg(directory.path()));
+    assert!(node.line().is_some_and(|line| line.starts_with("n1 is ready")));
+
+    let (code, stdout, stderr) = run(&mut paxos(&format!("propose --to {address} --deadline 20s green")));
+    assert!(code == 0 && stdout.starts_with("chosen: blue\n"), "{stdout}{stderr}");
 }
 
 #[test]
