@@ -57,7 +57,7 @@ fn main() {
 /// per-round ratios.
 fn compare_throughput(dir: &Path, group_size: usize, rounds: usize, syncs_per_round: usize) -> [f64; 3] {
     // Append one record to find out how many bytes it takes up in the log, including its framing.
-    let (mut wal, _) = Wal::open(dir.join("wal")).expect("cannot create the log");
+    let mut wal = Wal::create(dir.join("wal")).expect("cannot create the log");
     let empty_len = wal.len_bytes();
     wal.append(&RECORD).expect("cannot append a record");
     wal.sync().expect("cannot sync the log");

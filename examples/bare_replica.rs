@@ -66,9 +66,15 @@ struct Node {
 
 impl Node {
     // ANCHOR: start
-    fn start(id: NodeId, directory: &Path) -> Result<Self> {
-        let (wal, recovered) = Wal::open(directory.join(id.to_string()))?;
-        let records: Vec<_> = recovered.records.iter().map(|record| Ok(decode(record)?)).collect::<Result<_>>()?;
+    /// Starts a node. Take `is_first_start` from the operator, never from whether the directory exists.
+    fn start(id: NodeId, directory: &Path, is_first_start: bool) -> Result<Self> {
+        let directory = directory.join(id.to_string());
+        let (wal, records) = if is_first_start {
+            (Wal::create(directory)?, Vec::new())
+        } else {
+            let (wal, recovered) = Wal::open(directory)?;
+            (wal, recovered.records.iter().map(|record| Ok(decode(record)?)).collect::<Result<_>>()?)
+        };
         println!("{id} starts (records on disk: {})", records.len());
 
         let driver = Driver::new(id, Replica::shipped(id, Quorums::majority(NodeSet::first(3))?), records);
@@ -132,7 +138,10 @@ fn encode_record(record: &Record<Put>) -> Result<Vec<u8>> {
 
 fn main() -> Result<()> {
     let directory = tempfile::tempdir()?;
-    let mut nodes = NodeSet::first(3).iter().map(|id| Node::start(id, directory.path())).collect::<Result<Vec<_>>>()?;
+    let mut nodes = Vec::new();
+    for id in NodeSet::first(3) {
+        nodes.push(Node::start(id, directory.path(), /* is_first_start */ true)?);
+    }
 
     // Each step stands for 10 ms.
     for step in 0..300_u64 {
@@ -141,7 +150,7 @@ fn main() -> Result<()> {
                 println!("n3 crashes");
                 nodes.pop();
             }
-            200 => nodes.push(Node::start(NodeId(3), directory.path())?),
+            200 => nodes.push(Node::start(NodeId(3), directory.path(), /* is_first_start */ false)?),
             _ => {}
         }
 

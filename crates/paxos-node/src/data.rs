@@ -27,25 +27,26 @@ use crate::{
 
 /// The data that a node found in its data directory at startup.
 ///
-/// This is the safe way to start your own node. If you use only [`Store::open`], a node that has lost its disk votes as
-/// if it were new, which can lose an acknowledged write. The following loop restarts such a node in recovery mode:
+/// [`Store::open`] fails if a node's data is missing. Use this type instead if such a node should recover, which only
+/// Multi-Paxos can do. It also lets peers detect a node that was started as new although it has run before. **If
+/// [`is_lost`](Self::is_lost) returns true, the node must not vote**, so the following loop starts it in recovery mode:
 ///
 /// ```no_run
 /// # use std::hash::{BuildHasher, RandomState};
-/// # use paxos_multi::{Options, Replica, Tunable, Tuning};
+/// # use paxos_multi::{Options, Replica};
 /// # use paxos_node::{Beginning, Config, Identity, Matching, NodeData, Peers};
 /// # use paxos_process::NodeId;
 /// # use paxos_quorums::Quorums;
 /// # fn run(
 /// #     id: NodeId, quorums: Quorums, identity: Identity, config: impl Fn() -> Config<Replica<String>, Matching<Replica<String>>>,
 /// # ) -> Result<(), Box<dyn std::error::Error>> {
-/// let mut beginning = Beginning::NewCluster; // or `Member`, if the cluster has run before
+/// let is_first_start = std::env::args().any(|argument| argument == "--new-cluster");
+/// let mut beginning = if is_first_start { Beginning::NewCluster } else { Beginning::Member };
 /// loop {
 ///     let data = NodeData::open("data", identity.clone(), beginning)?;
 ///     let log: Replica<String> = match data.is_lost() {
 ///         false => Replica::shipped(id, quorums),
-///         true => Replica::without_memory(id, quorums, Options::default(), RandomState::new().hash_one(id))
-///             .tuned(Tuning::SHIPPED),
+///         true => Replica::without_memory(id, quorums, Options::default(), RandomState::new().hash_one(id)),
 ///     };
 ///     let (node, known) = data.start(Peers::default(), config(), log, ())?;
 ///     node.join()?; // returns when the node is stopped or learns from a peer that its data is lost
@@ -58,7 +59,7 @@ use crate::{
 /// # }
 /// ```
 ///
-/// Only Multi-Paxos can recover a node that has lost its data. With any other protocol, such a node must stay down.
+/// With any other protocol, a node that has lost its data must stay down.
 pub struct NodeData<R> {
     /// The on-disk log.
     pub store: Store<R>,
@@ -100,13 +101,19 @@ impl<R: Serialize + DeserializeOwned> NodeData<R> {
         let marker_file = directory.join(FOUNDING_MARKER_FILE);
         let write_error = |error| WalError::Io { action: "write", path: marker_file.clone(), error };
 
-        // Remove an outdated marker first, because opening the store creates a missing log.
+        // Remove an outdated marker before a missing log is created.
         let has_marker = marker_file.exists();
         let has_log = directory.join("wal").exists();
         if change_before_opening_log(has_marker, has_log) == Some(Change::RemoveMarker) {
             remove_durably(&directory, FOUNDING_MARKER_FILE).map_err(write_error)?;
         }
-        let (mut store, mut records) = Store::open(&directory, identity)?;
+
+        // A node that has lost its data needs a log too, in which it records its recovery.
+        let (mut store, mut records) = if has_log {
+            Store::open(&directory, identity)?
+        } else {
+            (Store::create(&directory, identity)?, Vec::new())
+        };
 
         // Determine the data's origin from the files, and apply the changes that it calls for.
         let files = Files {

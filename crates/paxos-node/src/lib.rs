@@ -11,15 +11,14 @@
 //! For a complete store node, either standalone or embedded in your program, use `paxos-server` instead.
 //!
 //! - [`Node`] runs a process and provides everything it needs. You configure it with a [`Config`].
-//! - [`NodeData`] opens a node's data and detects whether that data has been lost. Use it in a cluster, where a
-//!   [`Store`] alone can't detect a lost disk. Its documentation shows a node's restart loop.
+//! - [`Store`] is the on-disk log. It also records its [`Identity`]: the node, cluster and protocol that it belongs to.
+//!   Call [`Store::create`] at a node's first start and [`Store::open`] at every later one.
+//! - [`NodeData`] opens the store of a Multi-Paxos node that should recover if its data has been lost. Its
+//!   documentation shows the node's restart loop.
 //! - [`Answers`] matches the process's outputs to client requests. Use [`Matching`] if the process has few outputs, or
 //!   [`Carried`] if it carries each request's token through to its response.
-//! - [`Store`] is the on-disk log. It also records its [`Identity`]: the node, cluster and protocol that it belongs to.
 //! - [`Client`] sends a node one request at a time, whereas [`Connection`] can have thousands in flight.
 //! - To supply your own environment, call [`drive()`] with a [`Disk`], an [`Outbox`] and an [`Observer`].
-//!
-//! After a restart, [`NodeData::open`] returns the stored records, and [`NodeData::start`] replays them.
 //!
 //! # Files, in reading order
 //!
@@ -41,8 +40,8 @@
 //!
 //! # Example
 //!
-//! This example runs a durable cluster of just one node. Enable the protocol crate's `serde` feature, because the node
-//! serialises messages to send them and records to store them:
+//! This example runs a durable cluster of just one node. Pass `--new-cluster` at its first start. Enable the protocol
+//! crate's `serde` feature, because the node serialises messages to send them and records to store them:
 //!
 //! ```toml
 //! [dependencies]
@@ -62,12 +61,22 @@
 //! use paxos_node::{Config, Identity, Matching, Node, Store};
 //!
 //! # fn main() -> Result<(), Box<dyn std::error::Error>> {
-//! let directory = std::env::temp_dir().join(format!("data-of-n1-{}", std::process::id()));
+//! let directory = "data-of-n1";
+//! # let directory = &std::env::temp_dir().join(format!("data-of-n1-{}", std::process::id()));
 //! let id = NodeId(1);
 //! let quorums = Quorums::majority(NodeSet::only(id))?;
 //! let membership = format!("{} {quorums}", quorums.members());
 //! let identity = Identity { node: id, cluster: "example".into(), membership, protocol: "basic-paxos/1".into() };
-//! let (store, recovered) = Store::open(&directory, identity.clone())?;
+//!
+//! // Only the operator knows that a node is new. Without the flag, missing data is an error.
+//! let is_first_start = std::env::args().any(|argument| argument == "--new-cluster");
+//! # let is_first_start = true;
+//! let (store, recovered) = if is_first_start {
+//!     (Store::create(directory, identity.clone())?, Vec::new())
+//! } else {
+//!     Store::open(directory, identity.clone())?
+//! };
+//!
 //! let (replica, timeouts) = (Replica::<String>::new(id, quorums), Timeouts::default());
 //! let config = Config {
 //!     identity,

@@ -65,7 +65,7 @@ impl Seed {
         let staging = directory.join(RESTORE_DIRECTORY);
         let node = identity.node;
         remove_leftovers(directory).map_err(write_error)?;
-        let staging_result = Store::open(&staging, identity).and_then(|(mut store, _)| {
+        let staging_result = Store::create(&staging, identity).and_then(|mut store| {
             store.checkpoint(records)?;
             // Register the node as a new member, so that its peers will tell it if it had other data in this cluster
             // before.

@@ -10,7 +10,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use crate::{WalError, create_directory, error::io_error, note::LengthNote, private_file, sync_directory};
+use crate::{WalError, error::io_error, note::LengthNote, private_file, sync_directory};
 
 /// A log directory that this process has locked. Dropping this value releases the lock.
 #[derive(Debug)]
@@ -26,11 +26,15 @@ pub(crate) struct Directory {
 }
 
 impl Directory {
-    /// Creates the directory if necessary and locks it. The operating system releases the lock when the process exits,
-    /// even after a crash. The `lock` file stays behind, so its existence doesn't mean that the directory is locked.
-    pub(crate) fn lock(path: &Path) -> Result<Self, WalError> {
-        create_directory(path).map_err(|error| io_error("create", path, error))?;
+    /// Whether `path` contains a log or a lock file.
+    pub(crate) fn has_files(path: &Path) -> Result<bool, WalError> {
+        let exists = |name| path.join(name).try_exists().map_err(|error| io_error("open", path, error));
+        Ok(exists("wal")? || exists("lock")?)
+    }
 
+    /// Locks an existing directory. The operating system releases the lock when the process exits, even after a crash.
+    /// The `lock` file stays behind, so its existence doesn't mean that the directory is locked.
+    pub(crate) fn lock(path: &Path) -> Result<Self, WalError> {
         let lock_path = path.join("lock");
         // Don't truncate the file, because its contents show whether the directory has been used. See `mark_as_used`.
         let open_result = private_file().read(true).write(true).create(true).truncate(false).open(&lock_path);

@@ -3,7 +3,7 @@
 use std::{
     error::Error,
     fmt, io,
-    path::{Path, PathBuf},
+    path::{self, Path, PathBuf},
 };
 
 use crate::MAX_RECORD;
@@ -14,6 +14,17 @@ use crate::MAX_RECORD;
 pub enum WalError {
     /// The directory is already open as a [`Wal`](crate::Wal), in this process or another.
     InUse {
+        /// The log's directory.
+        directory: PathBuf,
+    },
+    /// [`Wal::open`](crate::Wal::open) found no log, and no sign that the directory has ever contained one. Unless the
+    /// node is new, its data is somewhere else or has been lost.
+    NotFound {
+        /// The directory in which the log was expected.
+        directory: PathBuf,
+    },
+    /// [`Wal::create`](crate::Wal::create) found a log, so this isn't the node's first start. The log is unchanged.
+    Exists {
         /// The log's directory.
         directory: PathBuf,
     },
@@ -102,6 +113,21 @@ impl fmt::Display for WalError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::InUse { directory } => write!(f, "{} is in use by another process", directory.display()),
+            Self::NotFound { directory } => write!(
+                f,
+                "there is no log in {}\n\
+                 help: if this node has run before, check the path and that its disk is mounted. If its data is lost, \
+                 it must not start as a new node, because it has forgotten its votes\n\
+                 help: if this node has never run, start it as a new node, which calls `create` instead of `open`",
+                path::absolute(directory).as_ref().unwrap_or(directory).display()
+            ),
+            Self::Exists { directory } => write!(
+                f,
+                "cannot create a log in {}, because it already contains one\n\
+                 help: restart a node that has run before with `open` instead of `create`, and give a new node a \
+                 directory of its own",
+                directory.display()
+            ),
             Self::Corrupt { file, offset, damage } => {
                 write!(f, "{} is corrupt at byte {offset}: {damage}. {LOST_VOTE_WARNING}", file.display())
             }

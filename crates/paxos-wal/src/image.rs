@@ -41,7 +41,7 @@ pub struct Image {
 }
 
 impl Image {
-    /// Creates an empty log, with the same bytes that [`Wal::open`](crate::Wal::open) writes in an empty directory.
+    /// Creates an empty log, with the same bytes that [`Wal::create`](crate::Wal::create) writes.
     #[must_use]
     pub fn new() -> Self {
         Self::starting_at(1)

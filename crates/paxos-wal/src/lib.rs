@@ -7,7 +7,9 @@
 //!
 //! # How to use it
 //!
-//! 1. Open the log with [`Wal::open`], and replay the records that it returns from earlier runs.
+//! 1. At a node's first start, create the log with [`Wal::create`]. At every later start, call [`Wal::open`] and replay
+//!    the records that it returns. Let the operator say which start is the first, for example with a command-line flag.
+//!    Never fall back to `create` when `open` fails: a node whose disk is lost or not mounted would forget its votes.
 //! 2. Append new records and call [`Wal::sync`].
 //! 3. Only then send the promises and votes that depend on those records.
 //! 4. When the log has grown long, replace it by calling [`Wal::checkpoint`].
@@ -21,15 +23,15 @@
 //! use paxos_wal::Wal;
 //!
 //! let dir = std::env::temp_dir().join(format!("log-of-n1-{}", std::process::id()));
-//! let (mut wal, recovered) = Wal::open(&dir).unwrap();
-//! assert!(recovered.records.is_empty());
+//! assert!(Wal::open(&dir).is_err()); // missing data is an error
+//! let mut wal = Wal::create(&dir).unwrap(); // the first start
 //! wal.append(b"promised b1.1").unwrap(); // each step appends its records
 //! wal.append(b"accepted b1.1 x").unwrap();
 //! wal.sync().unwrap(); // one write and one sync for all of them; now send the votes
 //! wal.append(b"never synced, never answered").unwrap(); // no message may depend on this record
-//! drop(wal); // a crash
+//! drop(wal);
 //!
-//! let (mut wal, recovered) = Wal::open(&dir).unwrap();
+//! let (mut wal, recovered) = Wal::open(&dir).unwrap(); // a restart
 //! assert_eq!(recovered.records, [&b"promised b1.1"[..], b"accepted b1.1 x"]);
 //! wal.checkpoint([&b"accepted b1.1 x"[..]]).unwrap(); // fewer records that give the same state
 //! # drop(wal);
@@ -77,8 +79,7 @@
 //! - It doesn't repair a corrupt log, which fails to open instead (see [`WalError::Corrupt`]). A correct repair needs
 //!   help from the *other* nodes, as described by Alagappan et al. in *Protocol-Aware Recovery for Consensus-Based
 //!   Storage* (FAST 2018), and is a protocol in its own right.
-//! - It cannot detect that the whole directory was emptied or replaced with an older copy. An empty directory looks
-//!   like a new node, and only the operator can decide whether a node really is new. If only the *log* was truncated or
+//! - It cannot detect that the whole directory was replaced with an older copy. If only the *log* was truncated or
 //!   replaced with an older copy, the note in `lock` reveals this. However, the note doesn't cover the records appended
 //!   since it was written, which amount to about a megabyte at most.
 //! - It doesn't guess when the damage is ambiguous. All records appended since the last sync are written as one

@@ -197,11 +197,11 @@ impl LogFile {
     }
 
     /// Creates a directory's first log, which is empty.
-    pub(crate) fn create(directory: &Directory) -> Result<(Self, LogContents), WalError> {
+    pub(crate) fn create(directory: &Directory) -> Result<Self, WalError> {
         let mut new_log = NewLog::create(directory, FIRST_SEQUENCE)?;
         new_log.sync()?;
         directory.put_new_log_in_place(&mut None::<File>)?;
-        Ok((new_log.log, LogContents::empty(FIRST_SEQUENCE)))
+        Ok(new_log.log)
     }
 
     /// Appends `group`, the encoded records that share one sync, to the file and makes it durable.

@@ -14,7 +14,7 @@ use crate::{
 /// Creates a log with one synced record and one unsynced record.
 fn log_with_unsynced_record() -> (tempfile::TempDir, Wal) {
     let dir = tempfile::tempdir().unwrap();
-    let (mut wal, _) = Wal::open(dir.path()).unwrap();
+    let mut wal = Wal::create(dir.path()).unwrap();
     wal.append(b"synced").unwrap();
     wal.sync().unwrap();
     wal.append(b"not synced").unwrap();

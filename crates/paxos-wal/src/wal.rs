@@ -27,7 +27,7 @@ use std::{
 };
 
 use crate::{
-    Recovered, TornTail, WalError,
+    Recovered, TornTail, WalError, create_directory,
     directory::Directory,
     error::io_error,
     format,
@@ -57,14 +57,38 @@ pub struct Wal {
 }
 
 impl Wal {
-    /// Opens the log in `dir` and returns it with all of its records. Creates the directory and the log if they don't
-    /// exist.
+    /// Creates an empty log in `dir`, and the directory too if it doesn't exist. Call this only at a node's first
+    /// start, and let the operator decide which start that is. A missing log doesn't show that a node is new, because
+    /// its disk may be lost or not mounted.
+    ///
+    /// The directory stays locked until the [`Wal`] is dropped.
+    ///
+    /// # Errors
+    ///
+    /// - [`WalError::Exists`] if the directory contains a log, and [`WalError::Missing`] if it used to.
+    /// - [`WalError::InUse`] if the log is open. The call doesn't wait for the lock.
+    /// - [`WalError::Io`] if the operating system reports an error.
+    pub fn create(dir: impl AsRef<Path>) -> Result<Self, WalError> {
+        let dir = dir.as_ref();
+        create_directory(dir).map_err(|error| io_error("create", dir, error))?;
+
+        let directory = Directory::lock(dir)?;
+        if directory.open_log()?.is_some() {
+            return Err(WalError::Exists { directory: dir.to_owned() });
+        }
+
+        let log = LogFile::create(&directory)?;
+        Self::start(directory, log)
+    }
+
+    /// Opens the log that an earlier run left in `dir`, and returns it with all of its records.
     ///
     /// When this returns, all the records are durable. Any torn tail (an incomplete final write) has been removed and
     /// is reported in [`Recovered::torn`]. The directory stays locked until the [`Wal`] is dropped.
     ///
     /// # Errors
     ///
+    /// - [`WalError::NotFound`] if the directory doesn't exist or has never contained a log. Nothing has been created.
     /// - [`WalError::InUse`] if the log is already open. The call doesn't wait for the lock.
     /// - [`WalError::Corrupt`], [`WalError::Version`] or [`WalError::Missing`] if the log can't be trusted. Nothing on
     ///   disk has been changed.
@@ -86,11 +110,16 @@ impl Wal {
         dir: impl AsRef<Path>,
         on_record: impl FnMut(&[u8]),
     ) -> Result<(Self, Option<TornTail>), WalError> {
-        let mut directory = Directory::lock(dir.as_ref())?;
-        let (log, contents) = match directory.open_log()? {
-            Some(file) => LogFile::reopen(&directory, file)?,
-            None => LogFile::create(&directory)?,
-        };
+        let dir = dir.as_ref();
+        let not_found = || WalError::NotFound { directory: dir.to_owned() };
+        // Check this first, because locking the directory creates a file in it.
+        if !Directory::has_files(dir)? {
+            return Err(not_found());
+        }
+
+        let directory = Directory::lock(dir)?;
+        let file = directory.open_log()?.ok_or_else(not_found)?;
+        let (log, contents) = LogFile::reopen(&directory, file)?;
 
         if let Some(torn) = contents.torn {
             let file = directory.log_path.display();
@@ -100,21 +129,25 @@ impl Wal {
             );
         }
 
-        directory.mark_as_used()?;
-        directory.write_length_note(log.next_sequence)?;
-        let length_at_last_note = log.length;
-
+        let wal = Self::start(directory, log)?;
         let torn = contents.torn;
         contents.drain_records(on_record);
-        let wal = Self {
+        Ok((wal, torn))
+    }
+
+    /// Notes in the lock file that `log` exists and how long it is. All of its records must be durable.
+    fn start(mut directory: Directory, log: LogFile) -> Result<Self, WalError> {
+        directory.mark_as_used()?;
+        directory.write_length_note(log.next_sequence)?;
+
+        Ok(Self {
+            length_at_last_note: log.length,
             log,
             pending_group: Vec::new(),
             poisoned: false,
-            length_at_last_note,
             latest_new_log_sequence: 0,
             directory,
-        };
-        Ok((wal, torn))
+        })
     }
 
     /// Appends one record, which stays in memory until the next [`sync`](Self::sync).

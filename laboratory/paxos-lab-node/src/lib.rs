@@ -34,8 +34,9 @@ const IO_ERROR_EXIT_CODE: i32 = 74;
 /// Runs a node until standard input is closed. The node keeps its data in a subdirectory of the current directory, such
 /// as `n2`.
 ///
-/// The first line of input must contain the cluster's name, this node's ID and the addresses of all nodes. The process
-/// exits with code 1 if a rule panics, and with code 74 if the node can't use its settings, its disk or its port.
+/// The first line of input must contain `new` (at the node's first start) or `restart`, followed by the cluster's name,
+/// this node's ID and the addresses of all nodes. The process exits with code 1 if a rule panics, and with code 74 if
+/// the node can't use its settings, its disk or its port.
 pub fn run(rules: impl FnOnce() -> Rules + Send + 'static) -> ! {
     // The election timeout is long because a student's machine may be busy and its disk may be slow.
     let timeouts = Timeouts { election: Duration::from_millis(500)..=Duration::from_secs(1), ..Timeouts::default() };
@@ -103,8 +104,9 @@ fn serve<P: TextService>(
     new_service: impl FnOnce(NodeId, NodeSet) -> P,
     durations: Durations<Timer>,
 ) -> Result<(), Box<dyn Error>> {
-    let [cluster_name, id, addresses @ ..] = &settings.split(' ').collect::<Vec<_>>()[..] else {
-        return Err("expected a line with the cluster name, this node's ID and every node's address".into());
+    let [start @ ("new" | "restart"), cluster_name, id, addresses @ ..] = &settings.split(' ').collect::<Vec<_>>()[..]
+    else {
+        return Err("expected `new` or `restart`, the cluster name, this node's ID and every node's address".into());
     };
 
     let id = NodeId(id.parse()?);
@@ -115,7 +117,11 @@ fn serve<P: TextService>(
     let cluster = (*cluster_name).to_owned();
     let membership = nodes.to_string();
     let identity = Identity { node: id, cluster, membership, protocol: "lab/1".to_owned() };
-    let (store, recovered) = Store::open(std::path::Path::new(&id.to_string()), identity.clone())?;
+    let (store, recovered) = if *start == "new" {
+        (Store::create(id.to_string(), identity.clone())?, Vec::new())
+    } else {
+        Store::open(id.to_string(), identity.clone())?
+    };
 
     let config = Config {
         identity,

@@ -172,7 +172,7 @@ fn sample_stores() -> anyhow::Result<[SampleStore; 2]> {
         ["promised b1.1", "", "accepted b1.1 blue", "accepted b1.1 \0\0\0\0", "promised b2.3", "accepted b2.3 x"];
     let records = records.map(str::to_owned);
 
-    append_and_close(open()?, &records[..4])?;
+    append_and_close(Store::create(&directory, identity())?, &records[..4])?;
     let outdated_log = fs::read(&wal)?;
     let store = open()?;
     let saved_length = usize::try_from(store.len_bytes())?;

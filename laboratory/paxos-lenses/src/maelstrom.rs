@@ -35,28 +35,21 @@ mod drive;
 
 /// Runs one node, or a whole test cluster if `--drive` is given. `--mutant` gives the nodes a deliberate bug.
 pub(crate) fn run(flags: &Maelstrom) -> anyhow::Result<ExitCode> {
-    if flags.drive {
-        return run_seeds(flags);
-    }
+    // The flags always include either `--data` or `--drive`.
+    let Some(directory) = &flags.dir else { return run_seeds(flags) };
 
     if let Err(error) = logging::start(LogFormat::Text) {
         return Ok(args::usage(error));
     }
 
-    // A temporary directory is deleted on drop, so it must stay in scope while the node runs.
-    let temporary_directory = if flags.dir.is_none() { Some(create_temporary_directory()?) } else { None };
-    let directory = flags
-        .dir
-        .as_deref()
-        .or(temporary_directory.as_ref().map(TempDir::path))
-        .expect("a directory was specified or created");
-
     let options = paxos_kv::Options::default();
     match mutant_from_flag(flags.mutant) {
-        None => Node::run(directory, |id, quorums| {
+        None => Node::run(directory, flags.new_cluster, |id, quorums| {
             Service::new(Replica::<Batch>::new(id, quorums, paxos_multi::Options::default()), options)
         })?,
-        Some(mutant) => Node::run(directory, |id, quorums| WrongService::new(Some(mutant), id, quorums, options))?,
+        Some(mutant) => Node::run(directory, flags.new_cluster, |id, quorums| {
+            WrongService::new(Some(mutant), id, quorums, options)
+        })?,
     }
     Ok(ExitCode::SUCCESS)
 }

@@ -24,7 +24,7 @@ use paxos_messages::{
     Timed as _, Timeouts,
     multi::{Message, Record, Timer},
 };
-use paxos_node::{Carried, Clock, Local, Postbox, Store, drive, mailbox};
+use paxos_node::{Carried, Clock, Identity, Local, Postbox, Store, StoreError, WalError, drive, mailbox};
 use paxos_process::{NodeId, NodeSet, Process};
 use paxos_quorums::Quorums;
 use paxos_server::{Protocol, identity};
@@ -70,12 +70,13 @@ where
         + 'static,
 {
     /// Runs a node until stdin is closed. `new_replica` creates a replica with no stored state. The node keeps its data
-    /// in a subdirectory of `directory` that is named after the node.
+    /// in a subdirectory of `directory` that is named after the node. That data must exist unless the node `is_new`,
+    /// in which case it must not.
     ///
     /// # Errors
     ///
     /// If the `init` message contains invalid names, the node's data can't be opened, or its disk fails.
-    pub fn run(directory: &Path, new_replica: impl FnOnce(NodeId, Quorums) -> P) -> anyhow::Result<()> {
+    pub fn run(directory: &Path, is_new: bool, new_replica: impl FnOnce(NodeId, Quorums) -> P) -> anyhow::Result<()> {
         let (sender, lines) = mpsc::unbounded_channel();
         thread::spawn(move || {
             // A read error is treated as the end of stdin.
@@ -88,13 +89,14 @@ where
         });
 
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
-        runtime.block_on(Self::serve(directory, new_replica, lines))
+        runtime.block_on(Self::serve(directory, is_new, new_replica, lines))
     }
 
     /// Waits for the `init` message, starts the replica and then handles the remaining lines. `lines` yields each line
     /// from stdin together with its length in bytes.
     async fn serve(
         directory: &Path,
+        is_new: bool,
         new_replica: impl FnOnce(NodeId, Quorums) -> P,
         mut lines: mpsc::UnboundedReceiver<(Line, usize)>,
     ) -> anyhow::Result<()> {
@@ -110,7 +112,7 @@ where
             }
         };
 
-        let (node, mut replica_thread) = Self::start(init, directory, new_replica)?;
+        let (node, mut replica_thread) = Self::start(init, directory, is_new, new_replica)?;
         respond(&init_line, json!({ "type": "init_ok" }));
 
         let thread_result = loop {
@@ -133,6 +135,7 @@ where
     fn start(
         init: Init,
         directory: &Path,
+        is_new: bool,
         new_replica: impl FnOnce(NodeId, Quorums) -> P,
     ) -> anyhow::Result<(Arc<Self>, JoinHandle<anyhow::Result<()>>)> {
         let Init { node_id: own_name, node_ids: node_names } = init;
@@ -152,7 +155,7 @@ where
         let seed = RandomState::new().hash_one(own_index);
         let data_dir = directory.join(&own_name);
         let log_identity = identity(Protocol::Multi.words(), own_id, "maelstrom", &quorums);
-        let (mut store, recovered_records) = Store::<Record<_>>::open(&data_dir, log_identity)?;
+        let (mut store, recovered_records) = open_log(&data_dir, log_identity, is_new)?;
         info!(target: "paxos::maelstrom", node = own_name, memory = %data_dir.display(), records = recovered_records.len(), "ready");
         let mut replica = new_replica(own_id, quorums);
 
@@ -336,6 +339,35 @@ where
         let reply = timeout(ATTEMPT_TIMEOUT, reply_receiver).await;
         lock(&self.pending_forwards).remove(&forward_id);
         reply.ok()?.ok()
+    }
+}
+
+/// Creates the node's log if it `is_new`, and otherwise opens it.
+fn open_log(
+    directory: &Path,
+    identity: Identity,
+    is_new: bool,
+) -> anyhow::Result<(Store<Record<Batch>>, Vec<Record<Batch>>)> {
+    let result = if is_new {
+        Store::create(directory, identity).map(|store| (store, Vec::new()))
+    } else {
+        Store::open(directory, identity)
+    };
+
+    let directory = directory.display();
+    match result {
+        Err(StoreError::Wal(WalError::NotFound { .. })) => bail!(
+            "found no data in {directory}\n\
+             help: if this is the node's first start, add --new-cluster\n\
+             help: otherwise, pass the directory of its earlier runs to --data. A node that has lost its data must \
+             stay down"
+        ),
+        Err(StoreError::Wal(WalError::Exists { .. })) => bail!(
+            "cannot start with --new-cluster, because {directory} already contains a node's data\n\
+             help: to restart the node, leave out --new-cluster\n\
+             help: for a new test, use an empty directory"
+        ),
+        result => Ok(result?),
     }
 }
 

@@ -26,9 +26,9 @@ struct OpenLog {
 }
 
 impl Disk {
-    /// Opens a log in `dir`.
-    pub(crate) fn open(dir: &Path, counters: Arc<WorkCounters>) -> Self {
-        let (wal, _) = Wal::open(dir).expect("creating the log should succeed");
+    /// Creates a log in `dir`.
+    pub(crate) fn create(dir: &Path, counters: Arc<WorkCounters>) -> Self {
+        let wal = Wal::create(dir).expect("creating the log should succeed");
         let log = OpenLog { wal, has_unsynced_records: false, buffer: Vec::new(), counters };
         Self { log: Some(Rc::new(RefCell::new(log))) }
     }

@@ -12,14 +12,17 @@ use std::{
 
 use serde_json::{Value, json};
 
-use crate::support::{Guard, assert_exit, assert_no_leftovers, eventually, paxos, processes_mentioning, run};
+use crate::{
+    local::transcript::run_transcript,
+    support::{Guard, assert_exit, assert_no_leftovers, eventually, paxos, processes_mentioning, run},
+};
 
 /// Sends the requests in `maelstrom.txt` to a single-node cluster and compares the responses with those in the file.
 #[test]
 fn each_request_gets_the_expected_response() {
     let directory = tempfile::tempdir().unwrap();
     let (pipe_reader, mut stdin) = io::pipe().unwrap();
-    let mut node = Guard::spawn(paxos("maelstrom --dir").arg(directory.path()).stdin(pipe_reader));
+    let mut node = Guard::spawn(paxos("maelstrom --new-cluster --data").arg(directory.path()).stdin(pipe_reader));
     let mut send = |body: &Value| {
         writeln!(stdin, "{}", json!({ "src": "c1", "dest": "n0", "body": body })).expect("the node reads its messages");
     };
@@ -53,6 +56,12 @@ fn each_request_gets_the_expected_response() {
 
     drop(stdin);
     assert_eq!(node.exit_code(), Some(0));
+}
+
+#[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
+fn a_node_must_be_told_which_start_is_its_first() {
+    run_transcript("maelstrom_first_start");
 }
 
 /// Runs the driver and returns its exit code, the JSON report of each run, and its stderr.

@@ -28,6 +28,10 @@ type ClientProtocol = Carried<KvService, Ask, Reply>;
 /// The members and quorums, as each node's identity records them.
 const MEMBERSHIP: &str = "{n1,n2,n3} 2 of 3";
 
+fn identity(node: NodeId) -> Identity {
+    Identity { node, cluster: "ours".into(), membership: MEMBERSHIP.into(), protocol: "paxos-log/1".into() }
+}
+
 /// A three-node cluster that runs in this process. Dropping it stops the nodes.
 struct Cluster {
     addresses: BTreeMap<NodeId, SocketAddr>,
@@ -44,20 +48,16 @@ impl Cluster {
         let data_dir = tempfile::tempdir().unwrap();
         let key = Key::generate().unwrap();
         let mut cluster = Self { addresses, data_dir, nodes: BTreeMap::new(), key, options };
-        for id in 1..=3 {
-            cluster.start_node(NodeId(id));
+        for id in NodeSet::first(3) {
+            Store::<Record<Batch>>::create(cluster.data_dir.path().join(id.to_string()), identity(id)).unwrap();
+            cluster.start_node(id);
         }
         cluster
     }
 
     /// Starts or restarts a node from its data directory.
     fn start_node(&mut self, id: NodeId) {
-        let identity = Identity {
-            node: id,
-            cluster: "ours".into(),
-            membership: MEMBERSHIP.into(),
-            protocol: "paxos-log/1".into(),
-        };
+        let identity = identity(id);
         let directory = self.data_dir.path().join(id.to_string());
         let (store, recovered) = Store::<Record<Batch>>::open(directory, identity.clone()).unwrap();
 

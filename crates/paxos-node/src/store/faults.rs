@@ -253,18 +253,21 @@ mod tests {
     use super::*;
     use crate::Identity;
 
-    fn open_store(directory: &Path) -> (Store<String>, Vec<String>) {
-        let identity = Identity {
+    fn identity() -> Identity {
+        Identity {
             node: NodeId(1),
             cluster: "test".into(),
             membership: "{n1} 1 of 1".into(),
             protocol: "words/1".into(),
-        };
-        Store::open(directory, identity).unwrap()
+        }
+    }
+
+    fn open_store(directory: &Path) -> (Store<String>, Vec<String>) {
+        Store::open(directory, identity()).unwrap()
     }
 
     fn store_with_one_synced_record(directory: &Path) -> Store<String> {
-        let (mut store, _) = open_store(directory);
+        let mut store = Store::create(directory, identity()).unwrap();
         store.append(&"stable".into()).unwrap();
         store.sync().unwrap();
         store

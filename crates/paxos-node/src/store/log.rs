@@ -55,11 +55,25 @@ struct Checkpoint<R> {
 }
 
 impl<R: Serialize + DeserializeOwned> Store<R> {
-    /// Opens the log in `directory`, creating it if necessary, and returns it along with its records. The log stays
+    /// Creates an empty log in `directory`. Call this only at a node's first start, and let the operator decide which
+    /// start that is. A missing log doesn't show that a node is new, because its disk may be lost or not mounted. The
+    /// log stays locked until the store is dropped.
+    ///
+    /// # Errors
+    ///
+    /// If the directory contains a log or used to contain one, or if the log cannot be written.
+    pub fn create(directory: impl AsRef<Path>, identity: Identity) -> Result<Self, StoreError> {
+        let mut store = Self::new(Wal::create(directory)?, identity);
+        store.write_identity()?;
+        Ok(store)
+    }
+
+    /// Opens the log that an earlier run left in `directory`, and returns it along with its records. The log stays
     /// locked until the store is dropped.
     ///
     /// # Errors
     ///
+    /// - There is no log. Nothing has been created.
     /// - The log is already open, is damaged, or cannot be read or written.
     /// - The log belongs to another node, cluster or protocol, or was written with different members or quorums.
     /// - The log was written by an old version that didn't store the protocol's name, or one of its records cannot be
@@ -85,22 +99,11 @@ impl<R: Serialize + DeserializeOwned> Store<R> {
             }
         })?;
 
-        let mut store = Self {
-            wal,
-            identity,
-            compaction: CompactionPolicy::new(DEFAULT_THRESHOLD_BYTES),
-            wants_snapshot: false,
-            len_at_last_warning: 0,
-            buffer: Vec::new(),
-            checkpoint: None,
-            has_membership_changed,
-        };
-        store.refresh_free_space();
+        let mut store = Self { has_membership_changed, ..Self::new(wal, identity) };
 
-        // An empty log is new, so write the owner's identity.
+        // The log is empty if the first start was interrupted before it had written the identity.
         let Some(first_entry) = first_entry else {
-            store.append_entry(&Entry::<_, R>::Identity(store.identity.clone()))?;
-            store.wal.sync()?;
+            store.write_identity()?;
             return Ok((store, records));
         };
 
@@ -140,6 +143,27 @@ impl<R: Serialize + DeserializeOwned> Store<R> {
     #[must_use]
     pub fn path(&self) -> &Path {
         self.wal.path()
+    }
+
+    fn new(wal: Wal, identity: Identity) -> Self {
+        let mut store = Self {
+            wal,
+            identity,
+            compaction: CompactionPolicy::new(DEFAULT_THRESHOLD_BYTES),
+            wants_snapshot: false,
+            len_at_last_warning: 0,
+            buffer: Vec::new(),
+            checkpoint: None,
+            has_membership_changed: false,
+        };
+        store.refresh_free_space();
+        store
+    }
+
+    /// Writes the first entry of an empty log.
+    fn write_identity(&mut self) -> Result<(), StoreError> {
+        self.append_entry(&Entry::<_, R>::Identity(self.identity.clone()))?;
+        Ok(self.wal.sync()?)
     }
 
     /// Appends `entry` to the log, and queues a copy for the checkpoint if one is in progress.

@@ -41,6 +41,9 @@ impl Cluster {
 
     fn start_with_key(key: Option<Key>) -> Self {
         let mut cluster = Self { layout: ClusterLayout::new(), nodes: BTreeMap::new(), key };
+        for id in NodeSet::first(3) {
+            Store::<Record<Value>>::create(cluster.layout.data_directory(id), identity(id)).unwrap();
+        }
         cluster.start_nodes([1, 2, 3]);
         cluster
     }

@@ -13,14 +13,14 @@ const MAELSTROM_HELP: &str = "\
 Examples:
   Maelstrom starts a program by its path, so write an executable script, paxos-node.sh:
     #!/bin/sh
-    exec paxos maelstrom
+    exec paxos maelstrom --data test1 --new-cluster
   Run the script with Maelstrom (https://github.com/jepsen-io/maelstrom):
     maelstrom test -w lin-kv --bin ./paxos-node.sh --node-count 3 --time-limit 30 --rate 50 \\
       --concurrency 2n --nemesis partition
   Start a single-node cluster by hand:
     printf '%s\\n' \\
     '{\"src\":\"c1\",\"dest\":\"n1\",\"body\":{\"type\":\"init\",\"msg_id\":1,\"node_id\":\"n1\",\"node_ids\":[\"n1\"]}}' \\
-    | paxos maelstrom
+    | paxos maelstrom --data by-hand --new-cluster
 
   Test three processes without Maelstrom. Messages are lost, duplicated, delayed and blocked,
   and processes are killed:
@@ -30,9 +30,8 @@ Examples:
 The node implements the protocol described in Maelstrom's documentation. This project's tests use the same protocol, \
 but they don't run Maelstrom itself.
 
-A node with an empty directory starts as a member of a new cluster, because it can't tell whether it had data before. \
-If you kill and restart nodes, start them with --data, and use an empty directory for each new test. Nodes log to \
-stderr.
+Use an empty directory for each test. If your test kills and restarts nodes, first create each node's data by hand as \
+shown above, with the test's node names, and then leave --new-cluster out of the script. Nodes log to stderr.
 
 If a check fails with --drive, the nodes' data and logs and the client history are kept, and the last line of output \
 shows where. Ctrl-C stops injecting faults and moves on to checking the run. A second Ctrl-C exits immediately.
@@ -49,11 +48,14 @@ stopped; 4 the command could not finish.";
 #[derive(clap::Args)]
 #[command(after_help = MAELSTROM_HELP)]
 pub struct Maelstrom {
-    /// Directory for the nodes' data. Each node uses a subdirectory named after it, and starts as a member of a new
-    /// cluster if that subdirectory is empty. Without this option, each process uses a temporary directory. If the
-    /// process is killed, that directory is left behind and the next process doesn't reuse it
+    /// Directory for the nodes' data. Each node uses a subdirectory named after it
     #[arg(long = "data", alias = "dir", env = "PAXOS_MAELSTROM_DIR", value_name = "DIR")]
+    #[arg(required_unless_present = "drive")]
     pub dir: Option<PathBuf>,
+    /// Create this node's data. Use this option for the first start only. Without it, a node that finds no data refuses
+    /// to start, because it would forget acknowledged writes
+    #[arg(long, conflicts_with = "drive")]
+    pub new_cluster: bool,
     /// Act as the test harness instead of a node: start node processes, route their messages, inject faults, send
     /// client requests and check the replies
     #[arg(long, conflicts_with = "dir")]

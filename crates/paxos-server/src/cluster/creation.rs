@@ -176,7 +176,7 @@ impl LocalCluster {
         let data_directory = self.data(id);
         crate::found(&data_directory).with_context(|| format!("cannot write to {}", data_directory.display()))?;
         // The log has no records yet, so the record type doesn't matter.
-        Store::<()>::open(&data_directory, self.identity(id, &self.quorums()?))?;
+        Store::<()>::create(&data_directory, self.identity(id, &self.quorums()?))?;
         Ok(())
     }
 

@@ -199,6 +199,8 @@ pub(crate) fn expected_data_message(
 ) -> String {
     let mount_advice =
         dangling_link(data_dir).unwrap_or_else(|| "if the data is on another disk, mount that disk".into());
+    let first_start_flags =
+        if protocol.is_some() { "without --expect-data" } else { "with --new-cluster instead of --expect-data" };
     let title = protocol.map_or("single-decree Paxos", Protocol::title);
     let recovery_advice = match protocol {
         Some(protocol) if protocol.recalls() && knows_peers => {
@@ -220,7 +222,7 @@ pub(crate) fn expected_data_message(
     format!(
         "{node} was started with --expect-data, but found no data in {}\n\
          help: {mount_advice}\n\
-         help: if the node is new, start it once without --expect-data\n\
+         help: if the node is new, start it once {first_start_flags}\n\
          help: if the data is lost, {recovery_advice}",
         data_dir.display()
     )
@@ -303,7 +305,7 @@ mod tests {
         let id = NodeId(1);
         let quorums = Quorums::majority(paxos_process::NodeSet::first(3)).unwrap();
         let identity_for = |protocol_id| identity(protocol_id, id, "paxos", &quorums);
-        drop(Store::<multi::Record<Batch>>::open(&directory, identity_for(Protocol::Multi.words())).unwrap());
+        drop(Store::<multi::Record<Batch>>::create(&directory, identity_for(Protocol::Multi.words())).unwrap());
         let assert_advice = |error: StoreError, protocol, expected: &[&str]| {
             let error = advice(protocol, directory.path(), true).explain(error).to_string();
             for fragment in expected {
@@ -321,8 +323,9 @@ mod tests {
         assert_advice(opened.map(drop).unwrap_err(), Protocol::Raft, &expected);
 
         // Open the coordination service's data as a key-value store.
-        let open = |protocol_id| Store::<()>::open(directory.path().join("etcd"), identity_for(protocol_id)).map(drop);
-        open("paxos-log/1 etcd/1").unwrap();
-        assert_advice(open("paxos-log/1").unwrap_err(), Protocol::Multi, &["coordination service", "etcd node`"]);
+        let etcd_directory = directory.path().join("etcd");
+        drop(Store::<()>::create(&etcd_directory, identity_for("paxos-log/1 etcd/1")).unwrap());
+        let opened = Store::<()>::open(&etcd_directory, identity_for("paxos-log/1"));
+        assert_advice(opened.map(drop).unwrap_err(), Protocol::Multi, &["coordination service", "etcd node`"]);
     }
 }

@@ -1,17 +1,21 @@
 //! The `paxos node basic` command, which runs a single-decree node: its cluster chooses one value instead of a log. It
 //! is hosted in the same way as a store node (see `start/host.rs`).
 
-use std::{ops::RangeInclusive, process::ExitCode, time::Duration};
+use std::{ops::RangeInclusive, path::Path, process::ExitCode, time::Duration};
 
 use clap::Arg;
 use paxos_catalogue::{Decision, ENTRIES, Make, Options, Purpose, Visitor, enter};
 use paxos_host::start::RESTORE_DIRECTORY;
 use paxos_messages::single::{Output, Request, Timer};
-use paxos_node::{KnownNodes, Leases, Matching, Origin, Store, known_nodes};
+use paxos_node::{
+    Identity, KnownNodes, Leases, Matching, Origin, Store, StoreError, WalError, dangling_link, known_nodes,
+};
+use paxos_process::NodeId;
 use paxos_quorums::Rule;
+use serde::{Serialize, de::DeserializeOwned};
 
 use crate::{
-    Decree, LogFormat, NodeError,
+    Decree, LogFormat, NodeError, Start,
     cluster::Cause,
     node::settings::Settings,
     options::{advice, args},
@@ -31,12 +35,16 @@ mod log;
 /// runs until you stop it with Ctrl-C or SIGTERM. It logs every message and its phase to stderr. RUST_LOG sets the log
 /// level, for example RUST_LOG=debug or RUST_LOG=warn.
 ///
-/// Never restart a node that has lost its data. It could vote again, and a second value could be chosen.
+/// A node's first start needs --new-cluster. After that, the node refuses to start without its data, because it could
+/// vote again and a second value could be chosen.
 #[derive(clap::Args)]
 #[command(after_help = as_called(include_str!("basic.txt")), mut_args(adapt_option), mut_args(adapt_for_single_decree))]
 pub(crate) struct BasicCommand {
     #[command(flatten)]
     common: CommonFlags,
+    /// Create this node's data. Use this option for the first start only, and never for a node that has lost its data
+    #[arg(long)]
+    new_cluster: bool,
     /// Single-decree protocol to run. It must be the same on every node
     #[arg(long, default_value = "basic", value_parser = one_of(single_decree_protocols()))]
     protocol: String,
@@ -60,8 +68,12 @@ fn single_decree_protocols() -> Vec<(&'static str, String)> {
 fn adapt_for_single_decree(option: Arg) -> Arg {
     match option.get_id().as_str() {
         "expect_data" => option,
+        "data" => option.env(None::<&str>).required(true).help(
+            "This node's data directory. Each node needs its own directory and must always use the same one, with the \
+             same members and quorums. Addresses may change",
+        ),
         "record" => option.hide(true),
-        "id" | "peers" | "data" => option.env(None::<&str>).required(true),
+        "id" | "peers" => option.env(None::<&str>).required(true),
         _ => option.env(None::<&str>),
     }
 }
@@ -69,7 +81,7 @@ fn adapt_for_single_decree(option: Arg) -> Arg {
 impl BasicCommand {
     /// Runs the node until it stops, and returns the exit code.
     pub(crate) fn run(self) -> anyhow::Result<ExitCode> {
-        let Self { mut common, protocol, fast, retry } = self;
+        let Self { mut common, new_cluster, protocol, fast, retry } = self;
         let is_fast = fast || protocol == "fast";
         let (protocol, protocol_id) = if is_fast { ("fast", FAST_PROTOCOL_ID) } else { ("basic", BASIC_PROTOCOL_ID) };
         if is_fast {
@@ -81,6 +93,7 @@ impl BasicCommand {
 
         let mut flags = Flags::default();
         flags.common = common;
+        flags.new_cluster = new_cluster;
         flags.is_single_decree = true;
 
         let reject_recording = |settings: &Settings, _: &_| match settings.config.record {
@@ -119,31 +132,9 @@ impl Visitor<Decree> for SingleDecreeNode {
         let data_dir = &settings.data_dir;
         settings.check_expected_data()?;
 
-        // A directory without a log belongs to a new node, unless it contains the known-nodes file, which shows that
-        // the node has run before.
-        let is_new = !data_dir.join("wal").exists();
-        if is_new && data_dir.join(RESTORE_DIRECTORY).exists() {
-            return Err(NodeError::ForeignData(format!(
-                "{} contains the unfinished restore of a store\nhelp: use another directory",
-                data_dir.display()
-            )));
-        }
-        if is_new && KnownNodes::exist_in(data_dir) {
-            let data_dir = data_dir.display();
-            let message = format!("{id} has lost its log: {data_dir} contains the node's other files, but no log");
-            host.owner.on_failure(Cause::NoRecovery);
-            return Err(NodeError::LostData(format!("{message}\nnote: {}", stay_down_advice())));
-        }
-
+        let is_new = settings.config.start == Start::NewCluster;
         let identity = crate::identity(protocol_id, id, &settings.cluster, &settings.quorums);
-        let (store, records) =
-            Store::open(data_dir, identity.clone()).map_err(|error| match NodeError::from_store(&error) {
-                NodeError::DamagedData(text) => {
-                    host.owner.on_failure(Cause::NoRecovery);
-                    NodeError::DamagedData(advice::with_damaged_log_advice(&text, &stay_down_advice()))
-                }
-                error => error,
-            })?;
+        let (store, records) = open_log(&host, identity.clone(), is_new)?;
 
         let hosted = HostedProcess {
             identity,
@@ -173,6 +164,52 @@ impl Visitor<Decree> for SingleDecreeNode {
     }
 }
 
+/// Creates the node's log if the operator has said that the node `is_new`, and otherwise opens it.
+fn open_log<R: Serialize + DeserializeOwned>(
+    host: &Host,
+    identity: Identity,
+    is_new: bool,
+) -> Result<(Store<R>, Vec<R>), NodeError> {
+    let id = identity.node;
+    let data_dir = &host.settings.data_dir;
+    let shown_dir = data_dir.display();
+
+    let has_log = data_dir.join("wal").exists();
+    if !has_log && data_dir.join(RESTORE_DIRECTORY).exists() {
+        return Err(NodeError::ForeignData(format!(
+            "{shown_dir} contains the unfinished restore of a store\nhelp: use another directory"
+        )));
+    }
+    // The known-nodes file shows that the node has run before, whatever the operator says.
+    if !has_log && KnownNodes::exist_in(data_dir) {
+        let message = format!("{id} has lost its log: {shown_dir} contains the node's other files, but no log");
+        host.owner.on_failure(Cause::NoRecovery);
+        return Err(NodeError::LostData(format!("{message}\nnote: {}", stay_down_advice())));
+    }
+
+    let result = if is_new {
+        Store::create(data_dir, identity).map(|store| (store, Vec::new()))
+    } else {
+        Store::open(data_dir, identity)
+    };
+    result.map_err(|error| match error {
+        StoreError::Wal(WalError::NotFound { .. }) => NodeError::LostData(no_data_message(id, data_dir)),
+        // Accepting the option would let it stay in a script, where it would one day hide a lost disk.
+        StoreError::Wal(WalError::Exists { .. }) => NodeError::ForeignData(format!(
+            "cannot start {id} with --new-cluster, because {shown_dir} already contains a node's data\n\
+             help: to restart the node, leave out --new-cluster\n\
+             help: to choose a new value, start all the nodes with empty directories"
+        )),
+        error => match NodeError::from_store(&error) {
+            NodeError::DamagedData(text) => {
+                host.owner.on_failure(Cause::NoRecovery);
+                NodeError::DamagedData(advice::with_damaged_log_advice(&text, &stay_down_advice()))
+            }
+            error => error,
+        },
+    })
+}
+
 /// Whether `output` is a response to `request`. A proposal gets a response only once a value is chosen, whereas a
 /// request to learn also gets one if nothing is chosen yet.
 fn is_response_to(request: &Request<Decree>, output: &Output<Decree>) -> bool {
@@ -189,6 +226,23 @@ const CANNOT_RECORD_ERROR: &str = "a single-decree node can't record its run (--
     values may not fit on one line of a recording\n\
     help: to record a simulated run of Basic Paxos, use `paxos sim basic --record FILE`\n\
     help: to record a node of the replicated store, use `paxos node --record FILE`";
+
+/// Returns the error for a node that finds no data and wasn't told that it is new.
+fn no_data_message(id: NodeId, data_dir: &Path) -> String {
+    let location_advice = dangling_link(data_dir).unwrap_or_else(|| {
+        "if the data is in another directory, pass that directory to --data. If it is on a disk that isn't mounted, \
+         mount that disk"
+            .into()
+    });
+    format!(
+        "{id} found no data in {}\n\
+         help: if this is the node's first start, add --new-cluster\n\
+         help: {location_advice}\n\
+         note: if the data is lost, {}",
+        data_dir.display(),
+        stay_down_advice()
+    )
+}
 
 /// Returns the advice for a node without usable data.
 fn stay_down_advice() -> String {

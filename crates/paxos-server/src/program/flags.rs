@@ -47,7 +47,7 @@ pub(crate) struct Flags {
     /// an empty directory assumes that it has lost its data. With Multi-Paxos, such a node resumes voting once all
     /// other nodes have reported what it may have promised. With any other protocol, it refuses to start
     #[arg(long)]
-    new_cluster: bool,
+    pub(crate) new_cluster: bool,
     /// Start this node as a new member that `cargo paxos members` adds to a running cluster. --peers must list this
     /// node and at least one existing member. You can leave the option set after the first start, because a later loss
     /// of data is still detected

@@ -51,8 +51,8 @@ fn three_node_quorums() -> Quorums {
 /// Creates the data directory of a stopped node whose log contains `records`.
 fn node_with_log<R: Serialize + DeserializeOwned>(protocol: Protocol, records: impl IntoIterator<Item = R>) -> TempDir {
     let directory = tempdir().unwrap();
-    let (mut store, _) =
-        Store::open(&directory, identity(protocol.words(), NodeId(1), "old", &three_node_quorums())).unwrap();
+    let mut store =
+        Store::create(&directory, identity(protocol.words(), NodeId(1), "old", &three_node_quorums())).unwrap();
     for record in records {
         store.append(&record).unwrap();
     }

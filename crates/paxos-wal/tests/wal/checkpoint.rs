@@ -76,13 +76,11 @@ fn the_file_of_an_interrupted_checkpoint_is_removed() {
 /// same steps as a checkpoint.
 #[test]
 fn a_crash_during_creation_leaves_an_empty_usable_log() {
-    let log_dir = LogDir::new();
-    drop(log_dir.open());
-    let empty_log = log_dir.read_log();
+    let empty_log = LogDir::new().read_log();
 
     // Recreates a crashed directory from the contents of `wal` and `wal.new`. `None` means that the file doesn't exist.
     let assert_opens_as_new = |log: Option<&[u8]>, new_log: Option<&[u8]>| {
-        let log_dir = LogDir::new();
+        let log_dir = LogDir::without_log();
         fs::write(log_dir.file_path("lock"), b"").unwrap();
         if let Some(bytes) = log {
             log_dir.overwrite_log(bytes);
@@ -91,6 +89,11 @@ fn a_crash_during_creation_leaves_an_empty_usable_log() {
             fs::write(log_dir.file_path("wal.new"), bytes).unwrap();
         }
 
+        // Until the log is in place, the first start has to be repeated.
+        if log.is_none() {
+            assert!(matches!(Wal::open(log_dir.path()), Err(WalError::NotFound { .. })));
+            drop(Wal::create(log_dir.path()).unwrap());
+        }
         log_dir.assert_recovers(&[], None);
         log_dir.append_and_sync(&[b"first"]);
         log_dir.assert_recovers(&[b"first"], None);
@@ -139,7 +142,7 @@ fn sequence_numbers_are_never_reused() {
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: /proc")]
 fn a_hard_link_to_a_replaced_log_keeps_its_records() {
     let dir = tempfile::tempdir().unwrap();
-    let (mut wal, _) = paxos_wal::Wal::open(dir.path().join("log")).unwrap();
+    let mut wal = paxos_wal::Wal::create(dir.path().join("log")).unwrap();
     wal.append(&vec![7; 2 << 20]).unwrap();
     wal.sync().unwrap();
 

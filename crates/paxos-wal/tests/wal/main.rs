@@ -25,7 +25,14 @@ const RECORD_HEADER_BYTES: usize = 20;
 struct LogDir(TempDir);
 
 impl LogDir {
+    /// Creates a directory that contains an empty log.
     fn new() -> Self {
+        let log_dir = Self::without_log();
+        drop(Wal::create(log_dir.path()).unwrap());
+        log_dir
+    }
+
+    fn without_log() -> Self {
         Self(tempfile::tempdir().unwrap())
     }
 

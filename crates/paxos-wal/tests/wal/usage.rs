@@ -1,5 +1,6 @@
-//! Tests the lock that keeps a log from being opened twice, the contents of the lock file, and the limit on a record's
-//! length. `model.rs` covers the order of records and the length of the log.
+//! Tests the difference between creating and opening a log, the lock that keeps a log from being opened twice, the
+//! contents of the lock file, and the limit on a record's length. `model.rs` covers the order of records and the length
+//! of the log.
 
 use std::{
     env, fs,
@@ -15,6 +16,27 @@ fn assert_in_use(dir: &Path) {
     let error = Wal::open(dir).unwrap_err();
     assert!(matches!(error, WalError::InUse { .. }), "{error:?}");
     assert_eq!(error.to_string(), format!("{} is in use by another process", dir.display()));
+}
+
+#[test]
+fn opening_a_missing_log_fails_and_creates_nothing() {
+    let mount_point = LogDir::without_log();
+    for dir in [mount_point.path().to_owned(), mount_point.file_path("data/n1")] {
+        let error = Wal::open(&dir).unwrap_err();
+        assert!(matches!(error, WalError::NotFound { .. }), "{error:?}");
+        assert!(error.to_string().starts_with(&format!("there is no log in {}\nhelp: ", dir.display())), "{error}");
+        assert_eq!(fs::read_dir(mount_point.path()).unwrap().count(), 0);
+    }
+}
+
+#[test]
+fn creating_a_log_never_replaces_one_or_hides_its_loss() {
+    let log_dir = LogDir::with_records(&[b"one"]);
+    assert!(matches!(Wal::create(log_dir.path()), Err(WalError::Exists { .. })));
+    log_dir.assert_recovers(&[b"one"], None);
+
+    fs::remove_file(log_dir.file_path("wal")).unwrap();
+    assert!(matches!(Wal::create(log_dir.path()), Err(WalError::Missing { .. })));
 }
 
 #[test]

@@ -135,7 +135,7 @@ fn a_single_decree_node_exits_if_it_has_lost_its_data() {
 
     cluster.kill(3);
     fs::remove_dir_all(cluster.data_dir(3)).unwrap();
-    cluster.start(3);
+    cluster.start_with(3, new_cluster_flag);
     assert_eq!(cluster.process(3).exit_code(), Some(EXIT_FAILURE));
     let reason = "so n3 has lost its data\nnote: the node must stay down permanently, because it could vote again";
     assert!(cluster.log(3).contains(reason), "{}", cluster.log(3));
@@ -145,4 +145,23 @@ fn a_single_decree_node_exits_if_it_has_lost_its_data() {
     cluster.start(2);
     assert_eq!(cluster.process(2).exit_code(), Some(EXIT_FAILURE));
     assert!(cluster.log(2).contains("n2 has lost its log"), "{}", cluster.log(2));
+}
+
+/// No peer is running, so only the node itself can notice that its data is missing.
+#[test]
+fn a_single_decree_node_must_be_told_which_start_is_its_first() {
+    let mut cluster = Cluster::single_decree();
+    let advice = ["n1 found no data in", "first start, add --new-cluster", "must stay down permanently"];
+    assert!(!cluster.start(1));
+    assert_eq!(cluster.process(1).exit_code(), Some(EXIT_FAILURE));
+    assert!(advice.iter().all(|text| cluster.log(1).contains(text)), "{}", cluster.log(1));
+    assert!(!cluster.data_dir(1).exists());
+
+    assert!(cluster.start_with(1, new_cluster_flag));
+    cluster.kill(1);
+
+    assert!(!cluster.start_with(1, new_cluster_flag));
+    assert_eq!(cluster.process(1).exit_code(), Some(EXIT_FAILURE));
+    assert!(cluster.log(1).contains("to restart the node, leave out --new-cluster"), "{}", cluster.log(1));
+    assert!(cluster.start(1));
 }

@@ -44,7 +44,7 @@ fn the_basic_paxos_log_works_with_a_one_second_round_trip() {
 fn two_competing_proposers_decide_with_a_one_second_round_trip() {
     for protocol in ["basic", "fast"] {
         let mut cluster = Cluster::single_decree();
-        let with_delay = format!("--protocol {protocol} --delay 500ms");
+        let with_delay = format!("--new-cluster --protocol {protocol} --delay 500ms");
         for node in 1..=3 {
             assert!(cluster.start_with(node, extra_options(&with_delay)), "{}", cluster.log(node));
         }
@@ -65,7 +65,7 @@ fn two_competing_proposers_decide_with_a_one_second_round_trip() {
 fn a_single_decree_node_suggests_a_longer_retry_timeout() {
     let mut cluster = Cluster::single_decree();
     for node in 1..=3 {
-        assert!(cluster.start_with(node, extra_options("--delay 200ms")), "{}", cluster.log(node));
+        assert!(cluster.start_with(node, extra_options("--new-cluster --delay 200ms")), "{}", cluster.log(node));
     }
 
     eventually("n1 logs what it has measured", || {

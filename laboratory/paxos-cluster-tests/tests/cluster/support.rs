@@ -142,7 +142,7 @@ impl Cluster {
     /// Starts three single-decree nodes.
     pub(crate) fn start_single_decree() -> Self {
         let mut cluster = Self::single_decree();
-        assert!((1..=3).all(|node| cluster.start(node)));
+        assert!((1..=3).all(|node| cluster.start_with(node, new_cluster_flag)));
         cluster
     }
 

@@ -41,6 +41,8 @@ pub(super) struct Nodes {
     timeout: Duration,
     /// Set by Ctrl-C.
     stop: Arc<AtomicBool>,
+    /// The nodes that have been started at least once.
+    started: Mutex<NodeSet>,
     running: Mutex<BTreeMap<NodeId, NodeProcess>>,
 }
 
@@ -66,6 +68,7 @@ impl Nodes {
             addresses: free_addresses(ALL_NODES)?,
             timeout,
             stop,
+            started: Mutex::new(NodeSet::EMPTY),
             running: Mutex::default(),
         })
     }
@@ -80,7 +83,9 @@ impl Nodes {
         let stderr = capture_output(Some(process.take_output()));
 
         let addresses: Vec<String> = self.addresses.values().map(SocketAddr::to_string).collect();
-        writeln!(stdin, "{} {} {}", self.cluster_name, node.0, addresses.join(" ")).context("cannot start a node")?;
+        let start = if lock(&self.started).insert(node) { "new" } else { "restart" };
+        writeln!(stdin, "{start} {} {} {}", self.cluster_name, node.0, addresses.join(" "))
+            .context("cannot start a node")?;
         lock(&self.running).insert(node, NodeProcess { process, _stdin: stdin, stderr });
         Ok((pid, self.addresses[&node]))
     }

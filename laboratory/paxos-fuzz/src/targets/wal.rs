@@ -53,7 +53,7 @@ fn temp_dir() -> TempDir {
 /// Writes `records` with `paxos-wal` and returns the contents of the log file.
 fn encode_log(records: &[&[u8]]) -> Vec<u8> {
     let dir = temp_dir();
-    let (mut wal, _) = Wal::open(dir.path()).expect("a log should open in an empty directory");
+    let mut wal = Wal::create(dir.path()).expect("creating a log in an empty directory should succeed");
     for record in records {
         wal.append(record).expect("appending a short record should succeed");
     }

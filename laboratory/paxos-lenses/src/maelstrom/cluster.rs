@@ -111,6 +111,9 @@ impl Cluster {
 
         let mut command = Command::new(env::current_exe().context("cannot find the path of this program")?);
         command.args(["maelstrom", "--data"]).arg(&self.directory);
+        if self.nodes[index].start_count == 0 {
+            command.arg("--new-cluster");
+        }
         command.args(self.mutant.iter().flat_map(|mutant| ["--mutant", mutant.name()]));
         let mut child = ChildProcess::spawn(command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(log_file))?;
 

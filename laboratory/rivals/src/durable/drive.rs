@@ -45,7 +45,7 @@ pub fn run<N: Node<Message: WireMessage>>(settings: RunSettings, dir: &Path) -> 
             let applied_counts = applied_counts.clone();
             let dir = dir.join(id.to_string());
             node_threads.push(scope.spawn(move || {
-                let node = N::new(id, settings, Disk::open(&dir, counters.clone()));
+                let node = N::new(id, settings, Disk::create(&dir, counters.clone()));
                 let clients = (id == 0).then(|| Clients::new(settings, counters));
                 let application = Application::new(settings);
                 Driver {

@@ -160,7 +160,7 @@ const USUAL_ARGUMENTS: [(&str, &str); 33] = [
     ("maelstrom", "--drive --nodes=1"),
     ("merge", "../sweep"),
     ("mutants", "M2 --layer=unit"),
-    ("node basic", "--id=1 --peers=1=127.0.0.1:0 --data=n1"),
+    ("node basic", "--id=1 --peers=1=127.0.0.1:0 --data=n1 --new-cluster"),
     ("node", "--id=1 --peers=1=127.0.0.1:0 --data=n1 --new-cluster"),
     ("play", "--json"),
     ("problems", "--seed=1"),

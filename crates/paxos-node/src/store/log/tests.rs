@@ -3,6 +3,7 @@
 //! A log is *long* when it is due for compaction. `Store::long_past` sets the length at which that happens.
 
 use paxos_process::NodeId;
+use paxos_wal::WalError;
 
 use super::*;
 use crate::store::identity::IDENTITY_PREFIX_BYTES;
@@ -14,6 +15,12 @@ fn identity(node: u8) -> Identity {
         membership: "{n1,n2} 2 of 2".into(),
         protocol: "words/1".into(),
     }
+}
+
+fn directory_with_empty_log() -> tempfile::TempDir {
+    let directory = tempfile::tempdir().unwrap();
+    drop(Store::<String>::create(&directory, identity(1)).unwrap());
+    directory
 }
 
 /// Opens n1's log and returns it along with its records.
@@ -35,7 +42,7 @@ fn recovered_records(directory: &tempfile::TempDir) -> Vec<String> {
 
 #[test]
 fn records_are_read_in_order_and_a_checkpoint_replaces_them() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = directory_with_empty_log();
     let (mut store, records) = open_store(&directory);
     assert!(records.is_empty());
 
@@ -57,7 +64,7 @@ fn records_are_read_in_order_and_a_checkpoint_replaces_them() {
 /// and only if, it contains that entry.
 #[test]
 fn a_raised_version_survives_restarts_and_checkpoints() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = directory_with_empty_log();
     store_in(&directory).checkpoint(vec!["a".into()]).unwrap();
     assert!(!store_in(&directory).has_membership_changed);
 
@@ -71,7 +78,7 @@ fn a_raised_version_survives_restarts_and_checkpoints() {
 /// No record may be lost or duplicated if the node appends records or restarts while a checkpoint is being written.
 #[test]
 fn a_chunked_checkpoint_keeps_concurrently_appended_records() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = directory_with_empty_log();
     let (mut store, _) = open_store(&directory);
     let large_record = |name: &str| name.repeat(CHUNK_BYTES as usize / 4);
     // Make the old log long enough that replacing it is worthwhile.
@@ -119,7 +126,7 @@ fn a_chunked_checkpoint_keeps_concurrently_appended_records() {
 /// file descriptors. This test instead creates a directory with the new log's name.
 #[test]
 fn a_log_that_cannot_be_replaced_can_still_be_used() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = directory_with_empty_log();
     let (store, _) = open_store(&directory);
     let mut store = store.long_past(1);
     store.append(&"a".into()).unwrap();
@@ -153,7 +160,7 @@ fn append_until_long(store: &mut Store<String>) -> usize {
 fn a_log_is_replaced_without_growing_when_the_state_has_shrunk() {
     let record = "x".repeat(DEFAULT_THRESHOLD_BYTES as usize / 2);
     for shrinks_during_checkpoint in [false, true] {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = directory_with_empty_log();
         let mut store = store_in(&directory);
         for _ in 0..48 {
             store.append(&record).unwrap();
@@ -187,7 +194,7 @@ fn a_log_is_replaced_without_growing_when_the_state_has_shrunk() {
 
 #[test]
 fn a_log_is_long_once_it_exceeds_the_threshold_and_twice_its_compacted_length() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = directory_with_empty_log();
     let mut store = store_in(&directory);
     assert_eq!(append_until_long(&mut store), 4);
     store.sync().unwrap();
@@ -208,7 +215,7 @@ fn a_log_is_long_once_it_exceeds_the_threshold_and_twice_its_compacted_length() 
 /// them. If that length were taken as the log's compacted length, the log would grow with every restart.
 #[test]
 fn a_checkpoint_is_postponed_until_it_would_shorten_the_log() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = directory_with_empty_log();
     let mut store = store_in(&directory);
     let records = vec!["x".repeat(DEFAULT_THRESHOLD_BYTES as usize / 4); 12];
     store.checkpoint(records.clone()).unwrap();
@@ -225,8 +232,21 @@ fn a_checkpoint_is_postponed_until_it_would_shorten_the_log() {
 }
 
 #[test]
-fn only_the_owner_can_open_a_log() {
+fn a_log_is_created_only_on_request_and_belongs_to_its_creator() {
     let directory = tempfile::tempdir().unwrap();
+    let open = |node| Store::<String>::open(&directory, identity(node)).map(drop);
+    let create = |node| Store::<String>::create(&directory, identity(node)).map(drop);
+
+    assert!(matches!(open(1), Err(StoreError::Wal(WalError::NotFound { .. }))));
+    create(1).unwrap();
+    assert!(matches!(create(1), Err(StoreError::Wal(WalError::Exists { .. }))));
+    assert!(matches!(open(2), Err(StoreError::Foreign { .. })));
+    open(1).unwrap();
+}
+
+#[test]
+fn only_the_owner_can_open_a_log() {
+    let directory = directory_with_empty_log();
     let lock_holder = open_store(&directory);
     let try_open =
         |identity| Store::<String>::open(&directory, identity).map(|_| ()).map_err(|error| error.to_string());
@@ -260,7 +280,7 @@ fn only_the_owner_can_open_a_log() {
 /// changed.
 fn open_error(record: &[u8]) -> StoreError {
     let directory = tempfile::tempdir().unwrap();
-    let (mut wal, _) = Wal::open(&directory).unwrap();
+    let mut wal = Wal::create(&directory).unwrap();
     wal.append(record).unwrap();
     wal.sync().unwrap();
     let file = wal.path().to_owned();

@@ -45,6 +45,10 @@ impl Nodes for Cluster {
         // reach a decision, so retrying any sooner would interrupt it needlessly.
         let retry_range = format!("{}..{}", 100 + 5 * delay_ms, 200 + 10 * delay_ms);
 
+        // The demo has just created the parent directory and never deletes a log, so a node without one is new.
+        let data_directory = self.directory.join(node.to_string());
+        let is_first_start = !data_directory.join("wal").exists();
+
         command
             .args(["node", "basic", "--id", &node.to_string(), "--peers", &peers.join(","), "--name", &self.name])
             .args([
@@ -56,7 +60,8 @@ impl Nodes for Cluster {
                 "--stop-with-stdin",
                 "--data",
             ])
-            .arg(self.directory.join(node.to_string()))
+            .arg(&data_directory)
+            .args(is_first_start.then_some("--new-cluster"))
             .env("RUST_LOG", "info,paxos::received=debug")
             .stdout(Stdio::null())
             .stderr(Stdio::piped());
