@@ -83,7 +83,10 @@
 //!     listen: "127.0.0.1:0".parse()?,
 //!     peers: BTreeMap::new(),
 //!     durations: Box::new(move |timer| Timed::length(timer, &timeouts)),
-//!     answers: Matching::new(|_, _| true),
+//!     // "Nothing is chosen" responds only to a read. A proposal waits until a value is chosen.
+//!     answers: Matching::new(|request, output| {
+//!         matches!((request, output), (_, &Output::Learned(_)) | (&Request::Learn, _))
+//!     }),
 //!     key: None,
 //!     seed: 1,
 //!     delay: Duration::ZERO,
