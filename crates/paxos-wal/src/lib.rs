@@ -80,8 +80,8 @@
 //!   help from the *other* nodes, as described by Alagappan et al. in *Protocol-Aware Recovery for Consensus-Based
 //!   Storage* (FAST 2018), and is a protocol in its own right.
 //! - It cannot detect that the whole directory was replaced with an older copy. If only the *log* was truncated or
-//!   replaced with an older copy, the note in `lock` reveals this. However, the note doesn't cover the records appended
-//!   since it was written, which amount to about a megabyte at most.
+//!   replaced with an older copy, the note in `lock` reveals this. The note covers every synced record once the [`Wal`]
+//!   has been dropped. After a crash, it can miss the last records, which amount to about a megabyte at most.
 //! - It doesn't guess when the damage is ambiguous. All records appended since the last sync are written as one
 //!   *group*. If the power fails during that write, the end of the group may be missing, in which case the log detects
 //!   and removes the incomplete final record. But the group may also have a hole, where later blocks reached the disk

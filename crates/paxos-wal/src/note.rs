@@ -9,13 +9,13 @@
 //! log then ends on a record boundary, nothing in the log itself reveals the loss, and the node would carry on as if it
 //! had never cast its last votes.
 //!
-//! To detect this, the next sequence number is saved in the lock file whenever the log is opened, is replaced, or has
-//! grown by [`UPDATE_INTERVAL_BYTES`]. It is also saved after syncing a group of records that ends with pages of zeros
-//! (see `recovery.rs`).
+//! To detect this, the next sequence number is saved in the lock file whenever the log is opened, is replaced, is
+//! closed, or has grown by [`UPDATE_INTERVAL_BYTES`]. It is also saved after syncing a group of records that ends with
+//! pages of zeros (see `recovery.rs`).
 //!
-//! The note doesn't cover records that were appended after it was written. Covering them would take a second write and
-//! sync for every group. That would double the cost of a vote, and bring no benefit on a disk that keeps all synced
-//! data.
+//! After a crash, the note doesn't cover the records that were appended since it was written. Covering them would take
+//! a second write and sync for every group. That would double the cost of a vote, and bring no benefit on a disk that
+//! keeps all synced data.
 //!
 //! The file holds two copies of the note, which are overwritten alternately. If a crash interrupts the write to one
 //! copy, the other is still valid. A copy with an incorrect checksum is ignored.

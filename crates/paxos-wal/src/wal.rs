@@ -38,7 +38,8 @@ use crate::{
 /// A write-ahead log that is open for writing. It is locked, so no other process can open it.
 ///
 /// Dropping it doesn't sync, so any unsynced records are lost just as in a crash. Never send a reply that depends on an
-/// unsynced record.
+/// unsynced record. Dropping does record how many records have been synced, so that the log won't open if it loses any
+/// of them later.
 #[derive(Debug)]
 pub struct Wal {
     log: LogFile,
@@ -46,6 +47,8 @@ pub struct Wal {
     pending_group: Vec<u8>,
     /// Whether a write has failed. It is set before each write and cleared on success. See [`WalError::Poisoned`].
     poisoned: bool,
+    /// All records below this sequence number are durable.
+    synced_sequence: u64,
     /// The length of the file in bytes when the length note was last written.
     length_at_last_note: u64,
     /// The first sequence number of the most recently started replacement log. Each replacement gets a higher number
@@ -141,6 +144,7 @@ impl Wal {
         directory.write_length_note(log.next_sequence)?;
 
         Ok(Self {
+            synced_sequence: log.next_sequence,
             length_at_last_note: log.length,
             log,
             pending_group: Vec::new(),
@@ -183,6 +187,7 @@ impl Wal {
 
         self.poisoned = true;
         self.log.append(&self.pending_group).map_err(|error| io_error("append to", self.path(), error))?;
+        self.synced_sequence = self.log.next_sequence;
 
         // If a record that ends with pages of zeros were corrupted later, it would look like a torn write. The length
         // note proves that it was durable (see `recovery.rs`).
@@ -291,6 +296,7 @@ impl Wal {
         }
 
         self.pending_group.clear();
+        self.synced_sequence = self.log.next_sequence;
         self.write_length_note()?;
         self.poisoned = false;
         Ok(())
@@ -313,9 +319,15 @@ impl Wal {
         self.directory.log_path.as_path()
     }
 
-    /// Updates the length note to record that all records appended so far are durable.
+    /// Puts the log into the state that follows a failed write. This is for injecting disk faults.
+    #[doc(hidden)]
+    pub const fn poison(&mut self) {
+        self.poisoned = true;
+    }
+
+    /// Updates the length note to cover all the records that have been synced.
     fn write_length_note(&mut self) -> Result<(), WalError> {
-        self.directory.write_length_note(self.log.next_sequence)?;
+        self.directory.write_length_note(self.synced_sequence)?;
         self.length_at_last_note = self.log.length;
         Ok(())
     }
@@ -328,6 +340,18 @@ impl Wal {
     #[cfg(test)]
     pub(crate) fn redirect_writes_to(&mut self, file: std::fs::File) {
         self.log.file = file;
+    }
+}
+
+impl Drop for Wal {
+    /// Updates the length note, unless the disk has failed. If the log is cut short while its node is down, the missing
+    /// records then can't be mistaken for a write that a crash interrupted.
+    fn drop(&mut self) {
+        if !self.poisoned
+            && let Err(error) = self.write_length_note()
+        {
+            tracing::warn!(%error, "cannot record the log's length, so the loss of its last records would go undetected");
+        }
     }
 }
 

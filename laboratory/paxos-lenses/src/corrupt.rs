@@ -11,7 +11,7 @@
 use std::{collections::BTreeMap, fs, ops::Range, path::Path, process::ExitCode, sync::atomic::Ordering};
 
 use anyhow::Context;
-use paxos_node::{Disk, Identity, Store};
+use paxos_node::{Disk, DiskFaults, Faulty, Identity, Store};
 use paxos_process::NodeId;
 use paxos_quick::{
     flags::corrupt::Corrupt,
@@ -152,19 +152,21 @@ fn identity() -> Identity {
     Identity { node: NodeId(1), cluster: "c".into(), membership: "{n1} 1 of 1".into(), protocol: "words/1".into() }
 }
 
-/// Creates the two sample stores. The first has had records appended in two sessions. The second is the same store
-/// after a third session, which replaced the log with a checkpoint and appended one more record.
+/// Creates the two sample stores. The first has had records appended in two sessions, and the second of them ended in a
+/// crash. The second is the same store after a third session, which replaced the log with a checkpoint, appended one
+/// more record and stopped cleanly.
 fn sample_stores() -> anyhow::Result<[SampleStore; 2]> {
     let directory = tempfile::tempdir()?;
     let wal = directory.path().join("wal");
     let read_files = || -> anyhow::Result<StoreFiles> {
         Ok([("wal", fs::read(&wal)?), ("lock", fs::read(directory.path().join("lock"))?)].into())
     };
-    let append_and_close = |mut store: Store<String>, records: &[String]| -> anyhow::Result<()> {
+    let append = |mut store: Store<String>, records: &[String]| -> anyhow::Result<Store<String>> {
         for record in records {
             store.append(record)?;
         }
-        Ok(store.sync()?)
+        store.sync()?;
+        Ok(store)
     };
     let open = || Store::open(&directory, identity()).map(|(store, _)| store);
 
@@ -172,11 +174,11 @@ fn sample_stores() -> anyhow::Result<[SampleStore; 2]> {
         ["promised b1.1", "", "accepted b1.1 blue", "accepted b1.1 \0\0\0\0", "promised b2.3", "accepted b2.3 x"];
     let records = records.map(str::to_owned);
 
-    append_and_close(Store::create(&directory, identity())?, &records[..4])?;
+    drop(append(Store::create(&directory, identity())?, &records[..4])?);
     let outdated_log = fs::read(&wal)?;
     let store = open()?;
     let saved_length = usize::try_from(store.len_bytes())?;
-    append_and_close(store, &records[4..])?;
+    crash(append(store, &records[4..])?);
     let appended_sample =
         SampleStore { name: "appended", files: read_files()?, records: records.to_vec(), saved_length, outdated_log };
 
@@ -185,8 +187,7 @@ fn sample_stores() -> anyhow::Result<[SampleStore; 2]> {
     let checkpoint_records = records[4..].to_vec();
     let later_records = ["accepted b2.3 y".to_owned()];
     store.checkpoint(checkpoint_records.clone())?;
-    let saved_length = usize::try_from(store.len_bytes())?;
-    append_and_close(store, &later_records)?;
+    let saved_length = usize::try_from(append(store, &later_records)?.len_bytes())?;
     let checkpoint_sample = SampleStore {
         name: "checkpoint",
         files: read_files()?,
@@ -196,6 +197,12 @@ fn sample_stores() -> anyhow::Result<[SampleStore; 2]> {
     };
 
     Ok([appended_sample, checkpoint_sample])
+}
+
+/// Closes `store` as a crash would, without saving the log's length. A store skips that step once a sync has failed.
+fn crash(store: Store<String>) {
+    let faults = DiskFaults { fsync: 1.0, ..DiskFaults::default() };
+    Faulty::new(store, faults).sync().expect_err("every sync fails");
 }
 
 /// Generates all the damaged copies of `sample`, damaging every `stride`-th byte.

@@ -106,6 +106,7 @@ impl<R: Serialize + DeserializeOwned> Faulty<R> {
         let lock_file = self.store.path().with_file_name("lock");
         let lock_contents = fs::read(&lock_file);
         self.store.sync()?;
+        self.store.poison(); // or closing the log would record that length after all
         if let Ok(contents) = lock_contents {
             let restore = |mut file: File| file.write_all(&contents).and_then(|()| file.set_len(contents.len() as u64));
             File::options()

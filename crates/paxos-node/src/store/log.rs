@@ -145,6 +145,11 @@ impl<R: Serialize + DeserializeOwned> Store<R> {
         self.wal.path()
     }
 
+    /// Makes the log behave as it does after a failed write.
+    pub(super) const fn poison(&mut self) {
+        self.wal.poison();
+    }
+
     fn new(wal: Wal, identity: Identity) -> Self {
         let mut store = Self {
             wal,

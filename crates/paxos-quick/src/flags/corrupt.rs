@@ -6,7 +6,7 @@
 /// Corrupt each byte of a node's data on disk and check that the damage is detected
 ///
 /// The command writes two small stores the same way a node would. The first contains some records, a restart and more
-/// records. The second also contains a checkpoint.
+/// records, and then its node crashed. The second also contains a checkpoint, and its node stopped cleanly.
 ///
 /// It then corrupts the files, one change at a time. It flips every bit and sets every byte to 0 and to 255. It
 /// truncates the log to every length, overwrites it with zeros from every offset to the end, and replaces it with an
@@ -36,8 +36,8 @@ Each column counts one kind of result:
   shorter  Records are missing at the end.
   wrong    Any other result.
 
-Records may be missing only if they were written since the log was last opened, replaced or extended by a megabyte, \
-because a crash could also leave the log ending there.
+Records may be missing only after a crash, and only if they were written since the log was last opened, replaced or \
+extended by a megabyte, because the crash could also have left the log ending there.
 
 Exit code: 0 no result is wrong, and records are missing only where that is allowed; 1 otherwise; 2 invalid \
 arguments; 3 stopped early; 4 the command could not finish.";

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use paxos_wal::MAX_RECORD;
+use paxos_wal::{MAX_RECORD, Wal};
 
 use crate::{LogDir, WalError, append_all};
 
@@ -142,7 +142,7 @@ fn sequence_numbers_are_never_reused() {
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: /proc")]
 fn a_hard_link_to_a_replaced_log_keeps_its_records() {
     let dir = tempfile::tempdir().unwrap();
-    let mut wal = paxos_wal::Wal::create(dir.path().join("log")).unwrap();
+    let mut wal = Wal::create(dir.path().join("log")).unwrap();
     wal.append(&vec![7; 2 << 20]).unwrap();
     wal.sync().unwrap();
 

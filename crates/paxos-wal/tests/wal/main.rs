@@ -43,11 +43,12 @@ impl LogDir {
         log_dir
     }
 
-    /// Opens the log, appends and syncs `records`, and closes it.
+    /// Opens the log, appends and syncs `records`, and crashes.
     fn append_and_sync(&self, records: &[&[u8]]) {
         let (mut wal, _) = self.open();
         append_all(&mut wal, records);
         wal.sync().unwrap();
+        crash(wal);
     }
 
     fn path(&self) -> &Path {
@@ -93,6 +94,11 @@ impl LogDir {
         }
         assert_eq!(self.read_log(), original_log, "a refused log must not change");
     }
+}
+
+/// Closes the log as a crash would, without updating the length note.
+fn crash(mut wal: Wal) {
+    wal.poison();
 }
 
 fn append_all(wal: &mut Wal, records: &[&[u8]]) {

@@ -122,7 +122,9 @@ impl Model {
     /// Reopens the log and checks that it recovers exactly the synced records. `expect_torn_tail` says whether it
     /// should also find an incomplete final write.
     fn reopen(&mut self, expect_torn_tail: bool) {
-        self.wal = None;
+        if let Some(wal) = self.wal.take() {
+            crate::crash(wal);
+        }
         let (wal, recovered) = self.log_dir.open();
         assert_eq!(recovered.records, self.synced);
         assert_eq!(recovered.torn.is_some(), expect_torn_tail);

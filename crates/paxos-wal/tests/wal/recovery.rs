@@ -270,7 +270,7 @@ fn a_stale_copy_is_rejected_after_a_checkpoint_or_a_megabyte_of_appends() {
     wal.append(b"one more").unwrap();
     wal.checkpoint([&b"all of it"[..]]).unwrap();
     let checkpointed_log = log_dir.read_log();
-    drop(wal);
+    crate::crash(wal);
     fs::write(log_dir.file_path("wal"), &stale_log).unwrap();
     log_dir.assert_corrupt(stale_log.len(), Damage::CutShort { expected: 11, found: 5 });
 
@@ -282,7 +282,7 @@ fn a_stale_copy_is_rejected_after_a_checkpoint_or_a_megabyte_of_appends() {
         wal.append(&vec![7; 1 << 18]).unwrap();
         wal.sync().unwrap();
     }
-    drop(wal);
+    crate::crash(wal);
     fs::write(log_dir.file_path("wal"), &checkpointed_log).unwrap();
     log_dir.assert_corrupt(checkpointed_log.len(), Damage::CutShort { expected: 16, found: 11 });
 }

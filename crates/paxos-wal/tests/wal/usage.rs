@@ -10,7 +10,7 @@ use std::{
 
 use paxos_wal::MAX_RECORD;
 
-use crate::{LogDir, USED_MARKER_BYTES, Wal, WalError, append_all};
+use crate::{Damage, LogDir, USED_MARKER_BYTES, Wal, WalError, append_all};
 
 fn assert_in_use(dir: &Path) {
     let error = Wal::open(dir).unwrap_err();
@@ -115,4 +115,28 @@ fn the_record_length_limit_is_exact() {
     wal.sync().unwrap();
     drop(wal);
     log_dir.assert_recovers(&[&longest_record, b"and the log goes on"], None);
+}
+
+#[test]
+fn a_log_that_is_cut_short_after_a_clean_stop_is_rejected() {
+    let log_dir = LogDir::new();
+    let (mut wal, _) = log_dir.open();
+    let lock_after_opening = cfg!(unix).then(|| fs::read(log_dir.file_path("lock")).unwrap());
+    append_all(&mut wal, &[b"one", b"two"]);
+    wal.sync().unwrap();
+    // Windows cannot read the file while it is locked.
+    let lock_after_sync = cfg!(unix).then(|| fs::read(log_dir.file_path("lock")).unwrap());
+    assert_eq!(lock_after_sync, lock_after_opening, "a write must not cost a second sync");
+    wal.append(b"never synced").unwrap();
+    drop(wal);
+
+    let intact_log = log_dir.read_log();
+    for length in crate::FILE_HEADER_BYTES..intact_log.len() {
+        fs::write(log_dir.file_path("wal"), &intact_log[..length]).unwrap();
+        let error = Wal::open(log_dir.path()).unwrap_err();
+        assert!(matches!(error, WalError::Corrupt { damage: Damage::CutShort { .. }, .. }), "{length}: {error}");
+    }
+
+    fs::write(log_dir.file_path("wal"), intact_log).unwrap();
+    log_dir.assert_recovers(&[b"one", b"two"], None);
 }

@@ -165,3 +165,25 @@ fn a_single_decree_node_must_be_told_which_start_is_its_first() {
     assert!(cluster.log(1).contains("to restart the node, leave out --new-cluster"), "{}", cluster.log(1));
     assert!(cluster.start(1));
 }
+
+#[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: signals")]
+fn a_node_rejects_a_log_that_was_cut_short_after_a_clean_stop() {
+    for protocol in ["", "multi"] {
+        let mut cluster = Cluster::with_protocol(protocol);
+        cluster.addresses.truncate(1);
+        assert!(cluster.start_with(1, new_cluster_flag));
+        if protocol.is_empty() {
+            cluster.propose(1, "blue");
+        } else {
+            kv_ok(&cluster, "put colour blue");
+        }
+        cluster.process(1).signal("TERM");
+        assert_eq!(cluster.process(1).exit_code(), Some(0));
+
+        let log = fs::File::options().write(true).open(cluster.data_dir(1).join("wal")).unwrap();
+        log.set_len(log.metadata().unwrap().len() - 3).unwrap();
+        assert!(!cluster.start(1));
+        assert!(cluster.log(1).contains("it used to contain every record up to"), "{}", cluster.log(1));
+    }
+}
