@@ -385,6 +385,10 @@ impl<S: Hosted> Process for Member<S> {
         self.service.checkpoint()
     }
 
+    fn identity(&self) -> Option<Self::Record> {
+        self.service.identity()
+    }
+
     /// Identifies the messages that carry catch-up data, which other messages may overtake.
     fn bulk(message: &Message) -> Option<BulkId> {
         if let Message::Log(message) = message { Replica::<Batch>::bulk(message) } else { None }

@@ -387,6 +387,10 @@ impl<R: Log, S: State> Process for Service<R, S> {
         self.replica.checkpoint()
     }
 
+    fn identity(&self) -> Option<R::Record> {
+        self.replica.identity()
+    }
+
     fn bulk(message: &R::Message) -> Option<BulkId> {
         R::bulk(message)
     }

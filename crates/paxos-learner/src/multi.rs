@@ -296,6 +296,7 @@ impl<V: Value> Process for Learner<V> {
                 }
             }
             Record::Round(_) | Record::Promised(_) | Record::Forgotten(_) | Record::Recalled(..) => {} // other roles
+            Record::Identity(_) => {}                                                                  // the replica
         }
     }
 

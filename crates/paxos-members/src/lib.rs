@@ -44,6 +44,7 @@ extern crate alloc;
 
 mod addition;
 mod configuration;
+mod identity;
 mod membership;
 mod objection;
 mod plan;
@@ -52,6 +53,8 @@ mod text;
 
 pub use addition::Addition;
 pub use configuration::{Change, Configuration, Members};
+#[doc(hidden)]
+pub use identity::Identity;
 pub use membership::{Changeable, Commands, Function, Membership};
 pub use objection::Objection;
 pub use paxos_messages as messages;

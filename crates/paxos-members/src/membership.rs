@@ -13,6 +13,7 @@ use core::{
 };
 
 use paxos_messages::{Bytes, Slot, multi::Entry};
+use paxos_process::NodeId;
 
 use crate::{Change, Configuration, Report};
 
@@ -171,6 +172,34 @@ impl<V> Membership<V> {
         let Some(next) = self.newest().after(slot, change) else { return false };
         self.configurations.push((slot.next(), next));
         true
+    }
+
+    /// Checks that a leader could have proposed `change` as the next change in this history.
+    ///
+    /// A leader proposes only changes that have an effect, and one of them loses its effect only if another change with
+    /// the same number comes first. If a change with a new number has none, this node's configuration therefore differs
+    /// from the leader's, although both have applied the same log.
+    ///
+    /// # Panics
+    ///
+    /// Panics in that case, because the node was created with the wrong initial members or quorums.
+    pub fn assert_follows(&self, change: &Change) {
+        let Change::To(members) = change else { return };
+        let newest = self.newest();
+        assert!(
+            members.number <= newest.members.number || newest.allows(members).is_ok(),
+            "the log contains the change `{change}`, which cannot follow from this replica's initial `{}`\n\
+             help: create every replica with the cluster's initial members and quorums, even if it joins later\n\
+             help: to restart this node with the correct ones, keep all of its records except `Identity`",
+            self.first().members
+        );
+    }
+
+    /// Whether `node` is or has been a member, as far as this history shows.
+    #[must_use]
+    pub fn knows(&self, node: NodeId) -> bool {
+        let newest = self.newest();
+        newest.nodes().union(newest.removed).contains(node)
     }
 
     /// Rolls back the changes from `slot` onwards, after a Raft leader has truncated their entries.

@@ -26,6 +26,8 @@ mod proposals;
 mod refusal;
 mod snapshots;
 
+use alloc::string::String;
+
 use paxos_process::{BulkId, NodeId};
 
 pub use self::{
@@ -282,6 +284,9 @@ pub enum Record<V> {
     /// All slots below this one are chosen, and earlier records contain their values. During a membership change, a
     /// node writes this record before voting to let the old voters stop.
     Settled(Slot),
+    /// The ID, initial members and quorums of the replica that wrote these records, and whether its membership can
+    /// change: see [`Process::identity`](paxos_process::Process::identity).
+    Identity(String),
 }
 
 /// The timers of a replicated log.

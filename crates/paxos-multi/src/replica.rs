@@ -39,6 +39,10 @@ pub struct Replica<V> {
     pub(crate) settles: membership::SettleBallot,
     /// The highest ballot whose heartbeat this node has replied to.
     pub(crate) followed: leases::FollowedBallot,
+    /// Whether this node's identity is among its records. If so, it can't rely on its driver to compare its initial
+    /// members with its peers'.
+    #[cfg_attr(feature = "serde", serde(skip))]
+    pub(crate) has_identity: bool,
     pub(crate) options: Options,
     /// Whether this node, as the leader, sends its proposals only to a quorum.
     pub(crate) thrifty: thrifty::Thrifty,
@@ -91,6 +95,7 @@ impl<V: Value> Replica<V> {
             id,
             quorums,
             members: membership::Members::FIXED,
+            has_identity: false,
             settles: membership::SettleBallot::NONE,
             lag_check: transfer_lag::LagCheck::ByReplica,
             followed: leases::FollowedBallot::NONE,
@@ -254,6 +259,10 @@ impl<V: Value> Process for Replica<V> {
 
     fn checkpoint(&self) -> Vec<Record<V>> {
         self.checkpoint_records()
+    }
+
+    fn identity(&self) -> Option<Record<V>> {
+        Some(self.identity_record())
     }
 
     fn parts(message: &Message<V>) -> Option<impl Iterator<Item = Message<V>>> {

@@ -159,6 +159,7 @@ fn multi_paxos_record_formats_are_stable() {
         "Snapshot to s9, bytes 1..3 of 5: xy, members",
     );
     assert_displays(Record::Settled(Slot(4)), "Settled below s4");
+    assert_displays(Record::Identity("text".into()), "Identity text");
 }
 
 #[test]
@@ -291,6 +292,7 @@ fn raft_formats_are_stable() {
         Record::SnapshotAndMembers(old_term, snapshot_part(), "members".into()),
         "Snapshot of t2 to s9, bytes 1..3 of 5: xy, members",
     );
+    assert_displays(Record::Identity("text".into()), "Identity text");
 }
 
 /// `paxos-server` uses the start of this panic message to recognise that the replicas disagree, and then protects the

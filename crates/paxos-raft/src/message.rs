@@ -26,7 +26,7 @@
 mod display;
 mod parts;
 
-use alloc::{sync::Arc, vec::Vec};
+use alloc::{string::String, sync::Arc, vec::Vec};
 
 use paxos_messages::{
     Ballot, Bytes, Phase, Slot,
@@ -286,6 +286,9 @@ pub enum Record<V> {
     AppendedAll(Slot, Arc<Vec<(Term, Entry<V>)>>),
     /// Like `Snapshot`, for a snapshot that covers membership changes. It includes the resulting configuration.
     SnapshotAndMembers(Term, SnapshotPart, Bytes),
+    /// The ID, initial members and quorums of the replica that wrote these records, and whether its membership can
+    /// change: see [`Process::identity`](paxos_process::Process::identity).
+    Identity(String),
 }
 
 /// An input to a Raft replica.

@@ -33,6 +33,10 @@ pub struct Replica<V> {
     pub(crate) quorums: Quorums,
     #[cfg_attr(feature = "serde", serde(skip_serializing_if = "membership::Members::are_fixed"))]
     pub(crate) members: membership::Members<V>,
+    /// Whether this node's identity is among its records. If so, it can't rely on its driver to compare its initial
+    /// members with its peers'.
+    #[cfg_attr(feature = "serde", serde(skip))]
+    pub(crate) has_identity: bool,
     pub(crate) options: Options,
     /// Raft's `currentTerm`: the highest term that this node has seen.
     pub(crate) term: Term,
@@ -99,6 +103,7 @@ impl<V: Value> Replica<V> {
             id,
             quorums,
             members: membership::Members::FIXED,
+            has_identity: false,
             options,
             term: Term(0),
             voted: None,
@@ -283,6 +288,10 @@ impl<V: Value> Process for Replica<V> {
 
     fn checkpoint(&self) -> Vec<Record<V>> {
         self.checkpoint_records()
+    }
+
+    fn identity(&self) -> Option<Record<V>> {
+        Some(self.identity_record())
     }
 
     fn parts(message: &Message<V>) -> Option<impl Iterator<Item = Message<V>>> {

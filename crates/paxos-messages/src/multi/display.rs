@@ -95,6 +95,7 @@ impl<V: fmt::Display> fmt::Display for Record<V> {
             Self::AcceptedAll(proposals) => write!(f, "Accepted {proposals}"),
             Self::SnapshotAndMembers(part, members) => write!(f, "Snapshot {part}, {}", members_text(members)),
             Self::Settled(upto) => write!(f, "Settled below {upto}"),
+            Self::Identity(identity) => write!(f, "Identity {identity}"),
         }
     }
 }

@@ -71,6 +71,7 @@ impl<V: fmt::Display> fmt::Display for Record<V> {
             Self::SnapshotAndMembers(last_term, part, members) => {
                 write!(f, "Snapshot of {last_term} {part}, {}", members.as_slice().escape_ascii())
             }
+            Self::Identity(identity) => write!(f, "Identity {identity}"),
             Self::AppendedAll(slot, entries) => {
                 write!(f, "Appended {slot}")?;
                 entries.iter().try_for_each(|(term, entry)| write!(f, " {entry} of {term}"))

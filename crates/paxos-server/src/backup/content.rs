@@ -144,7 +144,7 @@ impl BackupRecord for MultiRecord {
             }
             Self::Accepted(slot, vote) => view.add_entry(slot, vote.value),
             Self::Forgotten(_) => view.is_behind = true, // the node has lost its data and is still recovering
-            Self::Round(_) | Self::Promised(_) | Self::Recalled(..) => {}
+            Self::Round(_) | Self::Promised(_) | Self::Recalled(..) | Self::Identity(_) => {}
             Self::AcceptedAll(_) | Self::Chosen(..) | Self::Settled(_) => {} // never in a checkpoint
         }
     }
@@ -176,7 +176,7 @@ impl BackupRecord for RaftRecord {
         match self {
             Self::Snapshot(_, part) | Self::SnapshotAndMembers(_, part, _) => view.add_snapshot_part(&part),
             Self::Appended(slot, _, entry) => view.add_entry(slot, entry),
-            Self::Term(_) | Self::Voted(..) => {}
+            Self::Term(_) | Self::Voted(..) | Self::Identity(_) => {}
             Self::AppendedAll(..) => {} // never in a checkpoint
         }
     }

@@ -1,0 +1,215 @@
+//! Tests that a Multi-Paxos or Raft replica on a `Driver` never runs with settings that contradict its records or its
+//! cluster's log.
+
+use std::{
+    panic::{AssertUnwindSafe, catch_unwind},
+    time::Duration,
+};
+
+use examples::Network;
+use paxos_kv::Service;
+use paxos_multi::{
+    Driver, Io, Options,
+    members::{Change, Changeable, Commands, Goal},
+    messages::multi::{Output, Record, Request, Timer},
+    process::{NodeId, NodeSet, Process},
+    quorums::{Quorums, Rule},
+};
+
+const N1: NodeId = NodeId(1);
+const N4: NodeId = NodeId(4);
+
+/// A replica of either protocol.
+trait Log: Process<Timer = Timer, Request = Request<String>, Output = Output<String>> + Changeable {
+    fn fixed(id: NodeId, quorums: Quorums) -> Self;
+    fn changeable(id: NodeId, quorums: Quorums) -> Self;
+}
+
+/// Implements [`Log`] for the replica in `$protocol`, and runs the generic tests against it.
+macro_rules! protocol_tests {
+    ($protocol:ident as $module:ident => $($test:ident)*) => {
+        impl Log for $protocol::Replica<String> {
+            fn fixed(id: NodeId, quorums: Quorums) -> Self {
+                Self::shipped(id, quorums)
+            }
+            fn changeable(id: NodeId, quorums: Quorums) -> Self {
+                Self::shipped(id, quorums).changeable(Commands::text())
+            }
+        }
+
+        mod $module {
+            $(#[test]
+            fn $test() {
+                super::$test::<$protocol::Replica<String>>();
+            })*
+        }
+    };
+    ($protocol:ident as $module:ident) => {
+        protocol_tests!($protocol as $module =>
+            a_restart_with_other_settings_is_refused
+            a_log_without_an_identity_opens_and_gains_one
+            a_joining_node_with_the_wrong_members_stops
+            a_joining_node_with_the_wrong_members_is_not_elected
+            a_node_that_missed_a_change_helps_to_elect_a_new_member
+        );
+    };
+}
+
+protocol_tests!(paxos_multi as multi);
+protocol_tests!(paxos_raft as raft);
+
+fn a_restart_with_other_settings_is_refused<P: Log>() {
+    let (driver, log) = start(P::fixed(N1, majority(3)), Vec::new());
+    let flexible = "flexible:3,1".parse::<Rule>().unwrap().of(NodeSet::first(3)).unwrap();
+
+    for records in [log, driver.process().checkpoint()] {
+        let other_replicas = [
+            P::fixed(N1, majority(5)),
+            P::fixed(N1, majority_of([1, 2, 4])),
+            P::fixed(N1, flexible),
+            P::fixed(NodeId(2), majority(3)),
+            P::changeable(N1, majority(3)),
+        ];
+        for replica in other_replicas {
+            let message = panic_message(|| _ = start(replica, records.clone()));
+            assert!(message.starts_with("these records were written by `n1 in {n1,n2,n3} 2 of 3, fixed`"), "{message}");
+        }
+
+        let (_, log) = start(P::fixed(N1, majority(3)), records.clone());
+        assert_eq!(log, records, "a restart doesn't record the identity again");
+    }
+
+    let (_, log) = start(P::changeable(N1, majority(3)), Vec::new());
+    let message = panic_message(|| _ = start(P::fixed(N1, majority(3)), log));
+    assert!(message.contains("written by `n1 in {n1,n2,n3} 2 of 3, changeable`"), "{message}");
+}
+
+/// Versions up to 0.12.2 didn't write the record.
+fn a_log_without_an_identity_opens_and_gains_one<P: Log>() {
+    let mut network = Network::new(NodeSet::first(4), |id| P::changeable(id, majority(3)), 1);
+    add_n4(&mut network);
+    let n1 = network.node(N1).unwrap();
+    let old_log: Vec<_> = n1.checkpoint().into_iter().filter(|record| Some(record) != n1.identity().as_ref()).collect();
+
+    let (driver, log) = start(P::changeable(N1, majority(3)), old_log.clone());
+    assert_eq!(driver.process().configuration(), n1.configuration());
+    assert_eq!(log, [old_log.clone(), vec![n1.identity().unwrap()]].concat());
+
+    // The changes in the log still reveal that these aren't the initial members.
+    let message = panic_message(|| _ = start(P::changeable(N1, majority(4)), old_log));
+    assert!(message.contains("cannot follow from this replica's initial `members 0: n1 n2 n3 n4"), "{message}");
+}
+
+fn a_joining_node_with_the_wrong_members_stops<P: Log>() {
+    let with_current_members = |id| P::changeable(id, if id == N4 { majority(4) } else { majority(3) });
+    let mut network = Network::new(NodeSet::first(4), with_current_members, 1);
+
+    let message = panic_message(|| add_n4(&mut network));
+    assert!(message.contains("cannot follow from this replica's initial `members 0: n1 n2 n3 n4"), "{message}");
+}
+
+/// n4 believes that it forms a quorum with n3, but n1 and n2 could be choosing other values at the same time.
+fn a_joining_node_with_the_wrong_members_is_not_elected<P: Log>() {
+    let with_future_members = |id| P::changeable(id, if id == N4 { majority_of([2, 3, 4]) } else { majority(3) });
+    let mut network = Network::new(NodeSet::first(4), with_future_members, 1);
+    network.crash(N1);
+    network.crash(NodeId(2));
+
+    assert_eq!(leaders(&network.run(10_000)), NodeSet::EMPTY);
+}
+
+/// n3 has never heard of n4, but the new voters have no quorum without these two.
+fn a_node_that_missed_a_change_helps_to_elect_a_new_member<P: Log>() {
+    let mut network = Network::new(NodeSet::first(4), |id| P::changeable(id, majority(3)), 1);
+    network.crash(NodeId(3));
+    network.run(2_000);
+
+    let window = network.node(N1).unwrap().configuration().unwrap().members.window;
+    for id in NodeSet::first(2) {
+        network.request(id, Request::Propose(format!("members 1: n2 n3 n4, window {window}")));
+    }
+    network.run(5_000);
+    network.crash(N1);
+    network.crash(NodeId(2));
+    network.run(1_000);
+    network.start(NodeId(3));
+
+    assert!(leaders(&network.run(10_000)).contains(N4));
+}
+
+#[test]
+fn a_service_forwards_the_identity_of_its_replica() {
+    let service = |members| Service::new(paxos_multi::Replica::shipped(N1, majority(members)), Default::default());
+    let (_, log) = start(service(3), Vec::new());
+
+    let message = panic_message(|| _ = start(service(5), log));
+    assert!(message.starts_with("these records were written by"), "{message}");
+}
+
+/// If a crash left only the identity, the log would look like that of a node that has never voted.
+#[test]
+fn a_recovering_node_records_its_loss_before_its_identity() {
+    let replica = paxos_multi::Replica::<String>::without_memory(N1, majority(3), Options::default(), 7);
+    let (_, log) = start(replica, Vec::new());
+    assert!(matches!(log[..], [Record::Forgotten(_), Record::Identity(_)]), "{log:?}");
+}
+
+/// A node's log. The node has no network.
+struct Disk<R>(Vec<R>);
+
+impl<P: Process> Io<P> for Disk<P::Record> {
+    type Error = ();
+
+    fn send(&mut self, _: NodeId, _: &P::Message) {}
+
+    fn append(&mut self, record: &P::Record) -> Result<(), ()> {
+        self.0.push(record.clone());
+        Ok(())
+    }
+
+    fn sync(&mut self) -> Result<(), ()> {
+        Ok(())
+    }
+}
+
+/// Starts `process` from `log`, and returns its driver and its log after the first tick.
+fn start<P: Process<Timer = Timer>>(process: P, log: Vec<P::Record>) -> (Driver<P>, Vec<P::Record>) {
+    let mut driver = Driver::new(N1, process, log.clone());
+    let mut disk = Disk(log);
+    driver.tick(Duration::ZERO, &mut disk).unwrap();
+    (driver, disk.0)
+}
+
+/// Makes n4 a learner and then a voter.
+fn add_n4<P: Log>(network: &mut Network<P>) {
+    let goal = Goal { joins: Some((N4, "host4:7001".into())), ..Goal::default() };
+    for _ in 0..100 {
+        for id in NodeSet::first(3) {
+            let report = network.node(id).unwrap().report().unwrap();
+            if let Ok(Some(members)) = goal.next(&report.configuration)
+                && report.check(&members).is_ok()
+            {
+                network.request(id, Request::Propose(Change::To(members).to_string()));
+            }
+        }
+        network.run(50);
+    }
+    assert_eq!(network.node(N1).unwrap().configuration().unwrap().members.voters(), NodeSet::first(4));
+}
+
+fn leaders(outputs: &[(NodeId, Output<String>)]) -> NodeSet {
+    outputs.iter().filter(|(_, output)| matches!(output, Output::Leads { .. })).map(|(id, _)| *id).collect()
+}
+
+fn majority(count: u8) -> Quorums {
+    Quorums::majority(NodeSet::first(count)).unwrap()
+}
+
+fn majority_of(ids: [u8; 3]) -> Quorums {
+    Quorums::majority(ids.into_iter().map(NodeId).collect()).unwrap()
+}
+
+fn panic_message(action: impl FnOnce()) -> String {
+    let payload = catch_unwind(AssertUnwindSafe(action)).expect_err("a panic");
+    *payload.downcast::<String>().expect("a formatted message")
+}
