@@ -15,7 +15,7 @@ use self::snapshot::Snapshot;
 use crate::{ci::cargo, execute, format_count, with_help};
 
 /// The commit of the last release.
-pub(crate) const RELEASE: &str = "7eccad25";
+pub(crate) const RELEASE: &str = "d3977ecc";
 
 /// Checks the libraries in `root` for breaking changes since `revision`. `only_library` limits the check to one
 /// library.
