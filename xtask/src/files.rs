@@ -46,7 +46,7 @@ pub(crate) fn read_all(root: &Path) -> Result<Vec<TextFile>> {
 }
 
 /// Appends the text files in `dir` and its subdirectories to `files`. Skips hidden directories and build output: the
-/// built book, `target` and every directory that cargo marks with `CACHEDIR.TAG`.
+/// built book, each package's `target` and every directory that cargo marks with `CACHEDIR.TAG`.
 fn read_recursively(root: &Path, dir: &Path, files: &mut Vec<TextFile>) -> Result<()> {
     let error_context = || format!("cannot read {}", dir.display());
     let mut entries = fs::read_dir(dir).with_context(error_context)?.collect::<Result<Vec<_>, _>>()?;
@@ -58,8 +58,10 @@ fn read_recursively(root: &Path, dir: &Path, files: &mut Vec<TextFile>) -> Resul
 
         if entry.file_type()?.is_dir() {
             let is_hidden = name.to_string_lossy().starts_with('.');
+            // Elsewhere, a directory named `target` may be a module.
+            let is_target_dir = name == "target" && dir.join("Cargo.toml").exists();
             let is_build_output =
-                name == "target" || path.join("CACHEDIR.TAG").exists() || relative_path(root, &path) == "docs/book";
+                is_target_dir || path.join("CACHEDIR.TAG").exists() || relative_path(root, &path) == "docs/book";
             if !is_hidden && !is_build_output {
                 read_recursively(root, &path, files)?;
             }
