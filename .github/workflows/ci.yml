@@ -21,7 +21,7 @@ jobs:
     timeout-minutes: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && 240 || 90 }}
     steps:
       - uses: actions/checkout@v5
-        with: { fetch-depth: 0 } # for the comparison with the last release
+        with: { fetch-depth: 0 } # for the last release's examples
       - run: git config --global --add safe.directory '*'
       # It keeps the downloaded packages and their builds. The project's own crates are built again in each run.
       - uses: Swatinem/rust-cache@v2
@@ -30,7 +30,7 @@ jobs:
       - uses: actions/cache@v4
         with:
           path: target/tools
-          key: tools-${{ github.event_name }}-${{ hashFiles('xtask/src/book.rs', 'xtask/src/page.rs', 'xtask/src/released.rs') }}
+          key: tools-${{ github.event_name }}-${{ hashFiles('xtask/src/book.rs', 'xtask/src/page.rs') }}
       - run: .ci/run ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && '--long' || '' }}
   other-systems:
     strategy:

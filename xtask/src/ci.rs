@@ -176,7 +176,7 @@ const LOW_PRIORITY_STEPS: &[Step] = &[
     Step::long("cargo test --workspace").select_tests("--test generated -- --ignored"),
     Step::long("cargo test --workspace").select_tests("--test check_roles -- --ignored"),
     Step::long("cargo xtask systems"),
-    Step::long("cargo xtask released"),
+    Step::long("cargo xtask compat"),
 ];
 
 /// These tests have short deadlines, so they run alone.

@@ -7,7 +7,7 @@
 //! - `book` builds the book in `docs/` and installs mdbook, the only tool that this requires.
 //! - `page` checks the `paxos play` page: its types, its style and its behaviour in a browser.
 //! - `prove` proves the safety of the source code of Basic Paxos, `paxos-small` and the Multi-Paxos roles.
-//! - `released` checks that programs written against the last release of the libraries still compile.
+//! - `compat` checks that the last release's examples still compile against today's crates.
 //! - `systems` checks that the workspace compiles for Windows and macOS.
 //! - `ci` runs every check that must pass before a change is merged, ordered to find problems as early as possible.
 //! - `archive` packages the program for a release.
@@ -18,13 +18,13 @@ mod archive;
 mod book;
 mod bundle;
 mod ci;
+mod compat;
 mod compiler;
 mod excerpts;
 mod files;
 mod markdown;
 mod page;
 mod prove;
-mod released;
 mod systems;
 mod wasm;
 #[allow(unreachable_pub, reason = "it is public in its own crate")]
@@ -47,14 +47,12 @@ fn main() -> ExitCode {
         ["book"] => book::run(root()),
         ["page"] => page::run(root()),
         ["prove", options @ ..] => return prove::run(root(), options),
+        ["compat"] => compat::run(root()),
         ["systems"] => systems::run(root()),
         ["ci"] => ci::run(root(), ci::Suite::Short),
         ["ci", "--long"] => ci::run(root(), ci::Suite::Long),
         ["archive"] => archive::run(root(), None),
         ["archive", "--tag", tag] => archive::run(root(), Some(tag)),
-        ["released"] => released::run(root(), released::RELEASE, None),
-        ["released", "--only", library] => released::run(root(), released::RELEASE, Some(library)),
-        ["released", "--against", revision] => released::run(root(), revision, None),
         ["help" | "--help" | "-h"] | [_, "--help" | "-h"] => {
             print!("{USAGE}");
             Ok(())
@@ -94,11 +92,6 @@ fn combine_results(results: impl IntoIterator<Item = Result<()>>) -> Result<()> 
 /// Adds a `help:` line to an error. Advice given with `context` would be printed before the error's causes.
 fn with_help(error: &anyhow::Error, help: &str) -> anyhow::Error {
     anyhow!("{error:#}\nhelp: {help}")
-}
-
-/// Formats a count with the matching form of its noun, such as "1 library" or "2 libraries".
-fn format_count(count: usize, singular: &str, plural: &str) -> String {
-    format!("{count} {}", if count == 1 { singular } else { plural })
 }
 
 /// Runs a command and returns its stdout, or an error if it fails.

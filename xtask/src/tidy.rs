@@ -32,7 +32,6 @@ use std::path::Path;
 use anyhow::{Result, ensure};
 
 use self::workspace::Workspace;
-use crate::format_count;
 
 pub(crate) fn run(root: &Path) -> Result<()> {
     let workspace = Workspace::read(root)?;
@@ -47,7 +46,8 @@ pub(crate) fn run(root: &Path) -> Result<()> {
         println!("\n{failure}");
     }
 
-    ensure!(failures.is_empty(), "tidy found {}, listed above", format_count(failures.len(), "problem", "problems"));
+    let noun = if failures.len() == 1 { "problem" } else { "problems" };
+    ensure!(failures.is_empty(), "tidy found {} {noun}, listed above", failures.len());
     println!("No problems found in {} crates and {} files.", workspace.crates.len(), workspace.files.len());
     Ok(())
 }

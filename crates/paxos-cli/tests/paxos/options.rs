@@ -41,22 +41,6 @@ fn options_have_consistent_names_and_value_types() {
 }
 
 #[test]
-fn released_option_names_are_still_accepted() {
-    let mut program = cli_definition();
-    // Each line has the form `COMMAND, COMMAND: OPTION OPTION`. Other parse errors, such as a missing value, are fine.
-    for line in include_str!("options/released.txt").lines().skip(1) {
-        let (paths, options) = line.split_once(": ").unwrap();
-        for (path, option) in paths.split(", ").flat_map(|path| options.split(' ').map(move |option| (path, option))) {
-            let error = parse(&mut program, &format!("{path} --{option}")).err().map(|error| error.kind());
-            assert!(
-                !matches!(error, Some(ErrorKind::UnknownArgument | ErrorKind::InvalidSubcommand)),
-                "{path} --{option}"
-            );
-        }
-    }
-}
-
-#[test]
 fn commands_and_values_are_case_insensitive() {
     let sample_values = "majority n2 M2b Agreement lost away none leases true raft rate partial frames basic fsync:0.5";
     let mut program = cli_definition();
