@@ -8,10 +8,14 @@
 //! is its *driver*: it supplies the network, the disk and the timer, following the contract in `paxos-process`. The log
 //! on stderr shows each message with its phase and ballot (`b2.1` is round 2 of node `n1`) and differs from run to run.
 //!
-//! Never restart a node whose file is lost or is an old copy: it would break its promises, and this driver doesn't
-//! detect that (rule 8 of the contract). The nodes also trust their network, so they don't authenticate peers or limit
-//! connections. `paxos-node` is a complete driver. If you change `Value`, avoid `serde(flatten)` and `serde(tag)`,
-//! which bincode can't handle. A copy of this file needs these crates:
+//! Call `Log::create` once in a node's life, before its first start. `Handle::start` never creates a file, because a
+//! node that has lost its file would break its promises. It also refuses another node's file, a file written with other
+//! `MEMBERS`, and a file that is in use. It can't recognise an old or shortened copy of the node's own file (rule 8 of
+//! the contract), or the same node's file from another decision, so never start a node from one.
+//!
+//! The nodes trust their network, so they don't authenticate peers or limit connections. `paxos-node` is a complete
+//! driver. If you change `Value`, avoid `serde(flatten)` and `serde(tag)`, which bincode can't handle. A copy of this
+//! file needs these crates:
 //!
 //! ```toml
 //! [dependencies]
@@ -27,7 +31,8 @@
 
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, ErrorKind, IsTerminal, Read, Seek, Write};
-use std::{collections::BTreeMap, env, fmt, fs::File, net, path::Path, process, sync::Arc, time::Duration};
+use std::path::{self, Path};
+use std::{collections::BTreeMap, env, fmt, fs::File, net, process, sync::Arc, time::Duration};
 
 use paxos_basic::messages::single::{Effects, Event, Message, Output, Record, Request, Timer};
 use paxos_basic::process::{NodeId, NodeSet, Outgoing, Process, TimerOp};
@@ -56,9 +61,20 @@ pub(crate) type Outboxes = BTreeMap<NodeId, Sender<Vec<u8>>>;
 type Call = (Request<Value>, oneshot::Sender<Output<Value>>);
 
 #[tokio::main(flavor = "current_thread")]
-async fn main() -> io::Result<()> {
+async fn main() {
     start_tracing();
+    if let Err(error) = run_cluster().await {
+        exit_with_error(error);
+    }
+}
+
+async fn run_cluster() -> io::Result<()> {
+    // These nodes are new in every run. If yours keep their files, create them only when the user asks for it, for
+    // example with a flag. Never create a file just because it is missing.
     let directory = tempfile::tempdir()?;
+    for id in MEMBERS.iter() {
+        Log::create(directory.path(), id)?;
+    }
 
     // The listeners stay open, so that no other program can take a node's port while it restarts.
     let mut listeners = BTreeMap::new();
@@ -120,7 +136,8 @@ pub(crate) struct Handle {
 }
 
 impl Handle {
-    /// Recovers a node from its file, blocking on the disk, and spawns its tasks. Every member needs an address.
+    /// Recovers a node from its file, blocking on the disk, and spawns its tasks. Every member needs an address. A new
+    /// node needs a file from `Log::create`.
     pub(crate) fn start(
         id: NodeId,
         directory: &Path,
@@ -343,42 +360,43 @@ pub(crate) async fn read_from_peer(mut stream: impl AsyncRead + Unpin, inbox: Se
     inbox.send(envelope).await.map_err(io::Error::other)
 }
 
-/// A node's append-only file, which holds one frame for each record.
+/// A node's append-only file, which holds one frame for its `Identity` and one for each record.
 pub(crate) struct Log(pub(crate) Arc<File>);
 
 impl Log {
-    /// Opens or creates the node's file in an existing directory and returns its records. Blocks on the disk.
-    ///
-    /// A crash during an append can leave an incomplete last frame, or zeros in its place. That frame was never synced,
-    /// so no message depends on it and it is truncated. An incorrect checksum is an error even in the last frame,
-    /// because the frame may hold a synced promise.
+    /// Creates the file of a node that has never run, in an existing directory. Fails if the file exists.
+    pub(crate) fn create(directory: &Path, id: NodeId) -> io::Result<()> {
+        let path = path::absolute(directory.join(format!("{id}.log")))?;
+        let mut options = File::options();
+        #[cfg(unix)]
+        std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600); // votes contain the application's values
+
+        let mut file = options.write(true).create_new(true).open(&path).map_err(|error| {
+            let help = match error.kind() {
+                ErrorKind::AlreadyExists => "only a first start needs `Log::create`. Restart the node without it",
+                _ => "check that the directory exists and is writable",
+            };
+            io::Error::new(error.kind(), format!("cannot create {}: {error}\nhelp: {help}", path.display()))
+        })?;
+        file.write_all(&encode(&Identity::of(id))?)?;
+        sync_with_directory(&file, &path)
+    }
+
+    /// Locks the node's file and returns its records. Blocks on the disk. A file that is refused stays unchanged.
     pub(crate) fn open(directory: &Path, id: NodeId) -> io::Result<(Self, Vec<Record<Value>>)> {
-        let path = directory.join(format!("{id}.log"));
-        let mut file = File::options().read(true).write(true).create(true).truncate(false).open(&path)?;
-        let mut bytes = Vec::new();
-        file.read_to_end(&mut bytes)?;
+        let path = path::absolute(directory.join(format!("{id}.log")))?;
+        let with_path =
+            |error: io::Error| io::Error::new(error.kind(), format!("cannot open {}: {error}", path.display()));
 
-        let mut records = Vec::new();
-        let mut valid_len = 0;
-        while let Some((header, rest)) = bytes[valid_len..].split_first_chunk() {
-            if bytes[valid_len..].iter().all(|byte| *byte == 0) {
-                break;
-            }
-            let corruption_error =
-                |error| invalid_data(format!("{} is corrupt at byte {valid_len}: {error}", path.display()));
-            let Some(payload) = rest.get(..payload_length(header).map_err(corruption_error)?) else { break };
-            records.push(decode(header, payload).map_err(corruption_error)?);
-            valid_len += HEADER_BYTES + payload.len();
-        }
+        let mut file = File::options().read(true).write(true).open(&path).map_err(|error| match error.kind() {
+            ErrorKind::NotFound => with_path(with_help(error, MISSING_HELP)),
+            _ => with_path(error),
+        })?;
+        file.try_lock().map_err(|error| with_path(with_help(error.into(), LOCKED_HELP)))?;
 
-        file.set_len(valid_len as u64)?;
-        file.seek(io::SeekFrom::End(0))?;
-        // The previous run may have crashed between a write and its sync, and replies will now rely on that record.
-        file.sync_all()?;
-        // A new file survives a power cut only once its directory is synced. `File::open` can do this only on Unix.
-        if cfg!(unix) {
-            File::open(directory)?.sync_all()?;
-        }
+        let records = recover(&mut file, id).map_err(with_path)?;
+        // The previous run may have crashed between a write and its sync, and replies will now rely on that write.
+        sync_with_directory(&file, &path).map_err(with_path)?;
         Ok((Self(Arc::new(file)), records))
     }
 
@@ -392,6 +410,86 @@ impl Log {
         }
         Ok(())
     }
+}
+
+const MISSING_HELP: &str = "check the directory. If the node has never run, call `Log::create` first. \
+    If its file is lost, leave the node down, because it would break its promises";
+const LOCKED_HELP: &str = "check whether the node is already running, and stop it before you start it again";
+const FOREIGN_HELP: &str = "start each node with its own file, and with the `MEMBERS` of its first start";
+const DAMAGED_HELP: &str = "if the node has never proposed, promised or voted, for example because its first start \
+    was interrupted, delete the file and call `Log::create`. Otherwise leave the node down";
+
+/// The node that owns a file, and the members whose majorities its votes count towards.
+#[derive(PartialEq, Serialize, Deserialize)]
+struct Identity {
+    /// Distinguishes this frame from a record, whose payload starts with the small number of its variant.
+    tag: [u8; 4],
+    id: NodeId,
+    members: NodeSet,
+}
+
+impl Identity {
+    const TAG: [u8; 4] = *b"node";
+
+    fn of(id: NodeId) -> Self {
+        Self { tag: Self::TAG, id, members: MEMBERS }
+    }
+}
+
+/// Reads the records in a file, checks that they belong to node `id`, and prepares the file for the next append.
+///
+/// A crash during an append can leave an incomplete last frame, or zeros in its place. That frame was never synced, so
+/// no message depends on it and it is truncated. An incorrect checksum is an error even in the last frame, because the
+/// frame may hold a synced promise.
+fn recover(file: &mut File, id: NodeId) -> io::Result<Vec<Record<Value>>> {
+    let mut bytes = Vec::new();
+    file.read_to_end(&mut bytes)?;
+
+    let mut identity = None;
+    let mut records = Vec::new();
+    let mut valid_len = 0;
+    while let Some((header, rest)) = bytes[valid_len..].split_first_chunk() {
+        if bytes[valid_len..].iter().all(|byte| *byte == 0) {
+            break;
+        }
+        let corrupt = |error| invalid_data(format!("it is corrupt at byte {valid_len}: {error}\nhelp: {DAMAGED_HELP}"));
+        let Some(payload) = rest.get(..payload_length(header).map_err(corrupt)?) else { break };
+        if payload.starts_with(&Identity::TAG) {
+            identity = Some(decode::<Identity>(header, payload).map_err(corrupt)?);
+        } else {
+            records.push(decode(header, payload).map_err(corrupt)?);
+        }
+        valid_len += HEADER_BYTES + payload.len();
+    }
+
+    // An interrupted `Log::create` looks the same as a file that has lost its contents, so only the user can decide.
+    if valid_len == 0 {
+        return Err(invalid_data(format!("it is empty or its first frame is incomplete\nhelp: {DAMAGED_HELP}")));
+    }
+    if let Some(owner) = identity.as_ref().filter(|owner| **owner != Identity::of(id)) {
+        let problem = format!("it belongs to {} of {}, but this is {id} of {MEMBERS}", owner.id, owner.members);
+        return Err(with_help(invalid_data(problem), FOREIGN_HELP));
+    }
+    // Even without an identity, a file reveals its owner if that node has opened a ballot.
+    if records.iter().any(|record| matches!(record, Record::Round(ballot) if ballot.node != id)) {
+        return Err(with_help(invalid_data("another node has opened a ballot in it"), FOREIGN_HELP));
+    }
+
+    file.set_len(valid_len as u64)?;
+    file.seek(io::SeekFrom::End(0))?;
+    if identity.is_none() {
+        // Versions of this example before 0.13.0 wrote only records. We have to trust that such a file belongs to this
+        // node and these members, and can check it from now on.
+        file.write_all(&encode(&Identity::of(id))?)?;
+    }
+    Ok(records)
+}
+
+/// Syncs a file and its directory, without which a new file may not survive a power cut. `File::open` can open a
+/// directory only on Unix.
+fn sync_with_directory(file: &File, path: &Path) -> io::Result<()> {
+    file.sync_all()?;
+    if cfg!(unix) { File::open(path.with_file_name("."))?.sync_all() } else { Ok(()) }
 }
 
 /// The length of a frame's header, which consists of three little-endian `u32`s: the payload's length, the length's
@@ -441,6 +539,10 @@ pub(crate) fn decode<T: DeserializeOwned>(header: &[u8; HEADER_BYTES], payload: 
 
 pub(crate) fn checksum(bytes: &[u8]) -> [u8; 4] {
     crc32fast::hash(bytes).to_le_bytes()
+}
+
+fn with_help(error: io::Error, help: &str) -> io::Error {
+    io::Error::new(error.kind(), format!("{error}\nhelp: {help}"))
 }
 
 fn invalid_data(error: impl fmt::Display) -> io::Error {

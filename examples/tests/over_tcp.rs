@@ -25,7 +25,7 @@ use paxos_messages::{
     Ballot, Phase, Vote,
     single::{Event, Message, Record, Request, Timer},
 };
-use paxos_process::NodeId;
+use paxos_process::{NodeId, NodeSet};
 use tempfile::{TempDir, tempdir};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -38,14 +38,117 @@ const N1: NodeId = NodeId(1);
 const N2: NodeId = NodeId(2);
 const N3: NodeId = NodeId(3);
 
+#[test]
+fn a_first_start_refuses_an_existing_file() {
+    let directory = tempdir().unwrap();
+    let path = directory.path().join("n1.log");
+
+    for bytes in [sample_file(), Vec::new()] {
+        fs::write(&path, &bytes).unwrap();
+        let error = Log::create(directory.path(), N1).unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::AlreadyExists);
+        assert!(error.to_string().contains("\nhelp: only a first start needs `Log::create`"), "{error}");
+        assert_eq!(fs::read(&path).unwrap(), bytes);
+    }
+}
+
+#[cfg(unix)]
+#[test]
+fn other_users_cannot_read_a_new_file() {
+    use std::os::unix::fs::PermissionsExt;
+
+    let mode = fs::metadata(directory_of_n1().path().join("n1.log")).unwrap().permissions().mode();
+    assert_eq!(mode & 0o777, 0o600);
+}
+
+#[tokio::test]
+async fn a_restart_without_a_file_fails_and_creates_nothing() {
+    let cluster = Cluster::bind();
+    let empty_directory = tempdir().unwrap();
+
+    for directory in [empty_directory.path(), &empty_directory.path().join("missing")] {
+        let error = Handle::start(N1, directory, &cluster.listeners[&N1], &cluster.addresses).err().expect("an error");
+        assert_eq!(error.kind(), ErrorKind::NotFound);
+        assert!(error.to_string().contains("n1.log: "), "{error}");
+        assert!(error.to_string().contains("\nhelp: check the directory. If the node has never run"), "{error}");
+        assert_eq!(fs::read_dir(&empty_directory).unwrap().count(), 0);
+    }
+}
+
+#[test]
+fn an_emptied_file_or_an_interrupted_first_start_is_never_a_fresh_start() {
+    let identity = identity_frame(N1, NodeSet::first(3));
+    for length in 0..identity.len() {
+        for bytes in [&identity[..length], &vec![0; length]] {
+            let error = refusal(bytes);
+            assert!(error.contains("it is empty or its first frame is incomplete\nhelp: if the node"), "{error}");
+        }
+    }
+}
+
+#[test]
+fn the_file_of_another_node_or_of_other_members_is_refused() {
+    let torn_record = &encode(&sample_records()[0]).unwrap()[..15];
+    for (id, members, owner) in [(N2, 3, "n2 of {n1,n2,n3}"), (N1, 5, "n1 of {n1,n2,n3,n4,n5}")] {
+        let error = refusal(&[&identity_frame(id, NodeSet::first(members)), torn_record].concat());
+        assert!(error.contains(&format!("it belongs to {owner}, but this is n1 of {{n1,n2,n3}}\nhelp: ")), "{error}");
+    }
+}
+
+#[tokio::test]
+async fn a_file_is_locked_while_its_node_runs() {
+    let cluster = Cluster::bind();
+    let n1 = cluster.start(N1);
+
+    // The lock belongs to the open file, so it stops a second node in this process just like one in another process.
+    let error = Log::open(cluster.directory.path(), N1).err().expect("an error");
+    assert!(error.to_string().contains("\nhelp: check whether the node is already running"), "{error}");
+
+    n1.stop().await.unwrap();
+    cluster.start(N1).stop().await.unwrap();
+}
+
+/// The file that the example of 0.12.0 wrote for n1 when that node proposed blue and voted for it.
+const FILE_WITHOUT_IDENTITY: &[u8] = b"\
+    \x0d\0\0\0\xc1\x07\x2e\xd3\x57\x62\x08\x6f\0\0\0\0\x01\0\0\0\0\0\0\0\x01\
+    \x0d\0\0\0\xc1\x07\x2e\xd3\xd2\xbb\x9e\xb2\x01\0\0\0\x01\0\0\0\0\0\0\0\x01\
+    \x19\0\0\0\x09\xc7\x55\x0c\x1e\x5c\x91\x87\x02\0\0\0\x01\0\0\0\0\0\0\0\x01\x04\0\0\0\0\0\0\0blue";
+
+#[test]
+fn a_file_without_an_identity_keeps_its_votes_and_gains_one() {
+    let directory = tempdir().unwrap();
+    let path = directory.path().join("n1.log");
+    let ballot = Ballot { round: 1, node: N1 };
+    let vote = Vote { ballot, value: "blue".into() };
+    let records = [Record::Round(ballot), Record::Promised(ballot), Record::Accepted(vote)];
+    let upgraded = [FILE_WITHOUT_IDENTITY, &identity_frame(N1, NodeSet::first(3))].concat();
+
+    // A crash can interrupt the upgrade at any byte.
+    for length in FILE_WITHOUT_IDENTITY.len()..=upgraded.len() {
+        fs::write(&path, &upgraded[..length]).unwrap();
+        assert_eq!(Log::open(directory.path(), N1).unwrap().1, records, "cut at {length}");
+        assert_eq!(fs::read(&path).unwrap(), upgraded, "cut at {length}");
+    }
+
+    let error = refusal(&[FILE_WITHOUT_IDENTITY, &identity_frame(N1, NodeSet::first(5))].concat());
+    assert!(error.contains("it belongs to n1 of {n1,n2,n3,n4,n5}"), "{error}");
+}
+
+#[test]
+fn a_file_without_an_identity_is_refused_if_another_proposer_wrote_it() {
+    let error = refusal(&encode(&Record::<Value>::Round(ballot(1))).unwrap());
+    assert!(error.contains("another node has opened a ballot in it\nhelp: "), "{error}");
+}
+
 #[tokio::test]
 async fn a_torn_record_is_truncated_and_later_records_are_readable() {
     let directory = tempdir().unwrap();
+    let identity = identity_frame(N1, NodeSet::first(3));
     let frames = sample_records().map(|record| encode(&record).unwrap());
     let bytes = frames.concat();
 
     for truncated_len in 0..=bytes.len() {
-        fs::write(directory.path().join("n1.log"), &bytes[..truncated_len]).unwrap();
+        fs::write(directory.path().join("n1.log"), [&identity, &bytes[..truncated_len]].concat()).unwrap();
         let complete_frames =
             (1..=frames.len()).filter(|count| frames[..*count].concat().len() <= truncated_len).count();
         let (mut log, mut recovered) = Log::open(directory.path(), N1).unwrap();
@@ -62,7 +165,7 @@ async fn a_torn_record_is_truncated_and_later_records_are_readable() {
 fn zeros_in_place_of_the_last_record_are_truncated() {
     let directory = tempdir().unwrap();
     let path = directory.path().join("n1.log");
-    let intact_bytes = sample_records().map(|record| encode(&record).unwrap()).concat();
+    let intact_bytes = sample_file();
     fs::write(&path, [&intact_bytes[..], &[0; 30]].concat()).unwrap();
 
     assert_eq!(Log::open(directory.path(), N1).unwrap().1, sample_records());
@@ -71,24 +174,19 @@ fn zeros_in_place_of_the_last_record_are_truncated() {
 
 #[test]
 fn a_flipped_bit_is_never_mistaken_for_a_torn_record() {
-    let directory = tempdir().unwrap();
-    let path = directory.path().join("n1.log");
-    let intact_bytes = sample_records().map(|record| encode(&record).unwrap()).concat();
-
+    let intact_bytes = sample_file();
     for bit in 0..intact_bytes.len() * 8 {
         let mut bytes = intact_bytes.clone();
         bytes[bit / 8] ^= 1 << (bit % 8);
-        fs::write(&path, &bytes).unwrap();
 
-        let Err(error) = Log::open(directory.path(), N1) else { panic!("bit {bit} went unnoticed") };
-        assert!(error.to_string().contains("n1.log is corrupt at byte"), "{error}");
-        assert_eq!(fs::read(&path).unwrap(), bytes, "a damaged file must stay as it is");
+        let error = refusal(&bytes);
+        assert!(error.contains("n1.log: it is corrupt at byte"), "bit {bit}: {error}");
     }
 }
 
 #[tokio::test]
 async fn a_promise_and_a_vote_survive_a_restart() {
-    let directory = tempdir().unwrap();
+    let directory = directory_of_n1();
     let accept = Message::Accept { ballot: ballot(5), value: "A".into() };
     let refused = Message::Refused { ballot: ballot(4), promised: ballot(5), phase: Phase::Elect };
     let vote = Vote { ballot: ballot(5), value: "A".into() };
@@ -135,7 +233,7 @@ async fn assert_nothing_is_sent(broken_file: fs::File) {
 
 #[tokio::test]
 async fn a_full_queue_does_not_block_the_node() {
-    let directory = tempdir().unwrap();
+    let directory = directory_of_n1();
     let (mut node, _never_read) = restart_n1(directory.path());
 
     with_timeout(node.step(Event::Request(Request::Propose("A".into())))).await.unwrap();
@@ -252,8 +350,6 @@ async fn a_node_must_be_a_member_and_know_every_address_to_start() {
     for id in [NodeId(0), NodeId(4), NodeId(200)] {
         assert_eq!(start_error(id, &cluster.addresses), format!("{id} is not a member"));
     }
-
-    assert_eq!(fs::read_dir(&cluster.directory).unwrap().count(), 0, "a failed start must not create a file");
 }
 
 #[tokio::test]
@@ -321,7 +417,7 @@ async fn abandon_when_woken(request: impl Future) {
     .await;
 }
 
-/// The data directory and the listening sockets for three nodes, which each test starts as needed.
+/// The files and the listening sockets for three nodes, which each test starts as needed.
 struct Cluster {
     directory: TempDir,
     listeners: BTreeMap<NodeId, net::TcpListener>,
@@ -332,7 +428,12 @@ impl Cluster {
     fn bind() -> Self {
         let listeners = BTreeMap::from([N1, N2, N3].map(|id| (id, net::TcpListener::bind("127.0.0.1:0").unwrap())));
         let addresses = listeners.iter().map(|(id, listener)| (*id, listener.local_addr().unwrap())).collect();
-        Self { directory: tempdir().unwrap(), listeners, addresses }
+
+        let directory = tempdir().unwrap();
+        for id in [N1, N2, N3] {
+            Log::create(directory.path(), id).unwrap();
+        }
+        Self { directory, listeners, addresses }
     }
 
     fn start(&self, id: NodeId) -> Handle {
@@ -349,6 +450,35 @@ fn isolated_node(log: Log, records: Vec<Record<Value>>) -> (Node, Receiver<Vec<u
 fn restart_n1(directory: &Path) -> (Node, Receiver<Vec<u8>>) {
     let (log, records) = Log::open(directory, N1).unwrap();
     isolated_node(log, records)
+}
+
+/// A directory with the file of a new node n1.
+fn directory_of_n1() -> TempDir {
+    let directory = tempdir().unwrap();
+    Log::create(directory.path(), N1).unwrap();
+    directory
+}
+
+/// Returns the error with which n1 refuses a file that contains `bytes`, and checks that the file stays unchanged.
+fn refusal(bytes: &[u8]) -> String {
+    let directory = tempdir().unwrap();
+    let path = directory.path().join("n1.log");
+    fs::write(&path, bytes).unwrap();
+
+    let Err(error) = Log::open(directory.path(), N1) else { panic!("n1 started from {bytes:?}") };
+    assert_eq!(fs::read(&path).unwrap(), bytes, "a refused file must stay as it is");
+    error.to_string()
+}
+
+fn identity_frame(id: NodeId, members: NodeSet) -> Vec<u8> {
+    encode(&(*b"node", id, members)).unwrap()
+}
+
+/// The contents of n1's file after it has stored `sample_records`.
+fn sample_file() -> Vec<u8> {
+    let mut bytes = fs::read(directory_of_n1().path().join("n1.log")).unwrap();
+    bytes.extend(sample_records().map(|record| encode(&record).unwrap()).concat());
+    bytes
 }
 
 fn sample_records() -> [Record<Value>; 3] {
