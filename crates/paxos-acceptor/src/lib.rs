@@ -63,6 +63,10 @@
 //! Multi-Paxos has a recovery rule for this case: see [`multi::Acceptor::without_memory`]. The single-decree acceptor
 //! has no such rule.
 //!
+//! A missing or empty file doesn't prove that an acceptor is new, because the disk may be lost or the path may be
+//! wrong. Create the file only when the user says that this is the first start, and otherwise report an error.
+//! `examples/import_one_role` in the repository shows how.
+//!
 //! # The set of acceptors is fixed
 //!
 //! When you use the role crates directly, every node must use the same quorums for the lifetime of the log or decision,

@@ -24,6 +24,9 @@
 //! After a restart, create a new replica and call `replay` for each record on disk. This restores the replica's
 //! promises and votes, but not its knowledge of the chosen value. Use [`Request::Learn`] to find that out again.
 //!
+//! Never restart a node that has lost its records, because it would break its promises. A missing or empty file doesn't
+//! prove that a node is new, so create the file only when the user says that this is the first start.
+//!
 //! `paxos_leader::Driver` can run a replica on your own disk and network. A replica with an ID outside the quorums acts
 //! as a client: see [`Replica::new`]. Before you add clients or run several decisions side by side, read [Many clients
 //! and many decisions](paxos_proposer#many-clients-and-many-decisions).

@@ -32,6 +32,9 @@
 //!
 //! After a restart, create a new replica and call `replay` for each record on disk.
 //!
+//! Never restart a node that has lost its records, because it would break its promises. A missing or empty file doesn't
+//! prove that a node is new, so create the file only when the user says that this is the first start.
+//!
 //! # Files
 //!
 //! - `replica.rs` dispatches each message to the role that handles it.
