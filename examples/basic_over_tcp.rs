@@ -32,7 +32,7 @@
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, ErrorKind, IsTerminal, Read, Seek, Write};
 use std::path::{self, Path};
-use std::{collections::BTreeMap, env, fmt, fs::File, net, process, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, env, fmt, fs::File, fs::TryLockError, net, process, sync::Arc, time::Duration};
 
 use paxos_basic::messages::single::{Effects, Event, Message, Output, Record, Request, Timer};
 use paxos_basic::process::{NodeId, NodeSet, Outgoing, Process, TimerOp};
@@ -392,7 +392,10 @@ impl Log {
             ErrorKind::NotFound => with_path(with_help(error, MISSING_HELP)),
             _ => with_path(error),
         })?;
-        file.try_lock().map_err(|error| with_path(with_help(error.into(), LOCKED_HELP)))?;
+        file.try_lock().map_err(|error| match error {
+            TryLockError::WouldBlock => with_path(with_help(io::Error::other("it is locked"), LOCKED_HELP)),
+            TryLockError::Error(error) => with_path(error),
+        })?;
 
         let records = recover(&mut file, id).map_err(with_path)?;
         // The previous run may have crashed between a write and its sync, and replies will now rely on that write.

@@ -102,13 +102,13 @@ async fn a_file_is_locked_while_its_node_runs() {
 
     // The lock belongs to the open file, so it stops a second node in this process just like one in another process.
     let error = Log::open(cluster.directory.path(), N1).err().expect("an error");
-    assert!(error.to_string().contains("\nhelp: check whether the node is already running"), "{error}");
+    assert!(error.to_string().contains("it is locked\nhelp: check whether the node is"), "{error}");
 
     n1.stop().await.unwrap();
     cluster.start(N1).stop().await.unwrap();
 }
 
-/// The file that the example of 0.12.0 wrote for n1 when that node proposed blue and voted for it.
+/// The file that the example of 0.12.2 wrote for n1 when that node proposed blue and voted for it.
 const FILE_WITHOUT_IDENTITY: &[u8] = b"\
     \x0d\0\0\0\xc1\x07\x2e\xd3\x57\x62\x08\x6f\0\0\0\0\x01\0\0\0\0\0\0\0\x01\
     \x0d\0\0\0\xc1\x07\x2e\xd3\xd2\xbb\x9e\xb2\x01\0\0\0\x01\0\0\0\0\0\0\0\x01\

@@ -31,7 +31,7 @@
 
 use std::{
     error::Error,
-    fs::File,
+    fs::{File, TryLockError},
     io::{self, BufRead as _, BufReader, ErrorKind, Read as _, Seek as _, Write as _},
     net::{Shutdown, TcpListener, TcpStream},
     path::{self, Path},
@@ -184,7 +184,10 @@ fn recover(path: &Path) -> io::Result<(Acceptor<String>, File)> {
         ErrorKind::NotFound => with_help(error, MISSING_HELP),
         _ => error,
     })?;
-    log.try_lock().map_err(|error| with_help(error.into(), LOCKED_HELP))?;
+    log.try_lock().map_err(|error| match error {
+        TryLockError::WouldBlock => with_help(io::Error::other("it is locked"), LOCKED_HELP),
+        TryLockError::Error(error) => error,
+    })?;
     let mut bytes = Vec::new();
     log.read_to_end(&mut bytes)?;
 
