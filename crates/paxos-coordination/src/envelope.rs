@@ -1,8 +1,8 @@
 //! Wraps calls and their responses in the `paxos-kv` request and reply types, [`Ask`] and [`Reply`].
 //!
-//! A member (a node of this service) is run by the same driver program as the key-value store, whose enums are released
-//! and can't gain new variants. Existing logs and older nodes also expect these encodings. Some variants therefore
-//! serve only as envelopes here, and their names say nothing about the call inside:
+//! A member (a node of this service) is run by the same driver program as the key-value store, and existing logs and
+//! older nodes expect that store's encodings. Some variants therefore serve only as envelopes here, and their names say
+//! nothing about the call inside:
 //!
 //! | direction | content | envelope |
 //! |---|---|---|

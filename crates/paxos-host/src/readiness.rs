@@ -9,8 +9,7 @@
 //! | `overview.rs` | combines the reports of all nodes for an operator |
 //! | `tolerance.rs` | [`tolerated`], which counts how many more voters can fail |
 //!
-//! `paxos-server` re-exports [`Readiness`], [`Obstacle`], [`tolerated`] and [`roughly`], so they are part of the
-//! released API and can't change.
+//! `paxos-server` re-exports [`Readiness`], [`Obstacle`], [`tolerated`] and [`roughly`].
 
 mod lag;
 mod meter;

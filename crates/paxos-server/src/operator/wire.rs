@@ -1,9 +1,8 @@
 //! The wire format of the requests that a node accepts: the original [`Ask`] requests and the newer [`Question`]
 //! requests.
 //!
-//! `Ask` and `Reply` are part of the released API, so they can't gain variants. Instead, a `Question` is encoded as if
-//! it were one more variant of `Ask`. Each `Question` has its own response type, which is encoded and sent as the value
-//! in a `Reply::Found`.
+//! A `Question` is encoded as if it were one more variant of `Ask`. Each `Question` has its own response type, which is
+//! encoded and sent as the value in a `Reply::Found`. Nodes and clients of earlier versions expect this encoding.
 
 use std::fmt;
 
