@@ -86,8 +86,8 @@ impl<V: Value> Replica<V> {
     ///
     /// # Panics
     ///
-    /// On a [`Driver`](crate::Driver), the replica panics when it receives a change that shows its initial members to be
-    /// wrong.
+    /// On a [`Driver`](crate::Driver), the replica panics when it receives a change that shows its initial members to
+    /// be wrong.
     #[must_use]
     pub fn changeable(mut self, commands: Commands<V>) -> Self {
         self.members.0 = Some(Arc::new(Membership::new(Configuration::first(self.quorums, 1), commands)));
