@@ -319,8 +319,12 @@ pub fn enter<V: Word, W: Visitor<V>>(name: &str, options: &Options, visitor: W) 
         "cas" => visitor.registers(cas::Replica::<char, cas::Edit, Vec<cas::Edit>>::new),
         "epaxos" => visitor
             .graph(move |id, quorums| epaxos::Replica::new(id, quorums).retaining(log_options.retain).tuned(tuning)),
-        "log-basic" => visitor.log_without_leader(move |id, quorums| OfBasic::<V>::new(id, quorums, log_options)),
-        "log-fast" => visitor.log_without_leader(move |id, quorums| OfFast::<V>::new(id, quorums, log_options)),
+        "log-basic" => {
+            visitor.log_without_leader(move |id, quorums| OfBasic::<V>::new(id, quorums, log_options).tuned(tuning))
+        }
+        "log-fast" => {
+            visitor.log_without_leader(move |id, quorums| OfFast::<V>::new(id, quorums, log_options).tuned(tuning))
+        }
         "kv-cas" => visitor.store(move |id, quorums| match max_responses {
             None => Registers::new(id, quorums),
             Some(limit) => Registers::new(id, quorums).remembering(limit),

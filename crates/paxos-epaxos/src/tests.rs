@@ -8,6 +8,7 @@ mod options;
 
 use alloc::{collections::VecDeque, format, string::String, vec::Vec};
 
+use paxos_messages::{Tunable as _, Tuning};
 use paxos_process::{NodeId, NodeSet, Process};
 use paxos_quorums::Quorums;
 
@@ -23,7 +24,7 @@ struct Cluster {
 }
 
 fn new_replica(id: u8, cluster_size: u8) -> Replica<Note> {
-    Replica::new(NodeId(id), Quorums::majority(NodeSet::first(cluster_size)).unwrap())
+    Replica::new(NodeId(id), Quorums::majority(NodeSet::first(cluster_size)).unwrap()).tuned(Tuning::NONE)
 }
 
 impl Cluster {
@@ -265,7 +266,7 @@ fn a_stalled_snapshot_download_is_abandoned() {
 #[test]
 fn node_0_needs_a_majority_on_the_slow_path() {
     let members = NodeSet::first(2).with(NodeId(0));
-    let mut node = Replica::<Note>::new(NodeId(0), Quorums::majority(members).unwrap());
+    let mut node = Replica::<Note>::new(NodeId(0), Quorums::majority(members).unwrap()).tuned(Tuning::NONE);
     let mut out = Effects::new();
     node.step(Event::Request("x append a".parse().unwrap()), &mut out);
 

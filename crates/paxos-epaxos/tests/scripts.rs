@@ -6,12 +6,14 @@
 
 use std::path::Path;
 
-use paxos_epaxos::{Note, Replica};
+use paxos_epaxos::{Note, Replica, Tunable as _, Tuning};
 use paxos_sim::{Header, World, golden};
 
 #[test]
 fn scripts_match_their_golden_output() {
-    let new_world = |header: &Header| World::new(header.setting(), |id| Replica::<Note>::new(id, header.quorums));
+    let new_world = |header: &Header| {
+        World::new(header.setting(), |id| Replica::<Note>::new(id, header.quorums).tuned(Tuning::NONE))
+    };
     let script_count = golden(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scripts"), new_world);
     assert!(script_count >= 9, "scripts are missing: {script_count}");
 }

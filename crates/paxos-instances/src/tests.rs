@@ -3,7 +3,7 @@
 use alloc::{vec, vec::Vec};
 
 use paxos_messages::{
-    Ballot, Phase, Slot, Vote,
+    Ballot, Phase, Slot, Tunable as _, Tuning, Vote,
     multi::{Entry, Output, Refusal, Request, Timer},
     single,
 };
@@ -20,7 +20,7 @@ fn quorums() -> Quorums {
 
 /// Creates n1 of a three-node cluster. It may have two commands in progress.
 fn new_replica() -> OfBasic<char> {
-    Replica::new(OWN_ID, quorums(), Options { window: 2, retain: 0 })
+    Replica::new(OWN_ID, quorums(), Options { window: 2, retain: 0 }).tuned(Tuning::NONE)
 }
 
 fn step(replica: &mut OfBasic<char>, event: Event<char>) -> Effects<char> {
@@ -160,7 +160,7 @@ fn a_read_fills_the_slots_that_it_waits_for() {
 fn a_proposer_skips_the_fast_ballot_if_it_needs_a_suspected_node() {
     for (node_count, expected_fast_ballots) in [(3, [false; 5]), (5, [false, true, true, true, true])] {
         let quorums = Quorums::fast(NodeSet::first(node_count)).unwrap();
-        let mut replica = OfFast::<char>::new(OWN_ID, quorums, Options::default());
+        let mut replica = OfFast::<char>::new(OWN_ID, quorums, Options::default()).tuned(Tuning::NONE);
         let proposes_in_fast_ballot = |replica: &mut OfFast<char>| {
             let mut out = Effects::new();
             replica.step(Event::Request(Request::Propose('a')), &mut out);

@@ -7,7 +7,7 @@
 use std::{hash::Hash, path::Path};
 
 use paxos_instances::{Decision, Message, Options, Replica};
-use paxos_messages::{Slot, multi::Entry};
+use paxos_messages::{Slot, Tunable as _, Tuning, multi::Entry};
 use paxos_sim::{World, golden};
 
 /// Checks the scripts in one directory against a log that uses the protocol `D`, and returns how many there were.
@@ -16,7 +16,7 @@ fn check_scripts<D: Decision<Entry<String>> + Eq + Hash>(directory: &str) -> usi
         let option_or = |name: &str, default| header.options.get(name).copied().unwrap_or(default);
         let Options { window, retain } = Options::default();
         let options = Options { window, retain: option_or("retain", retain) };
-        World::new(header.setting(), |id| Replica::<D, String>::new(id, header.quorums, options))
+        World::new(header.setting(), |id| Replica::<D, String>::new(id, header.quorums, options).tuned(Tuning::NONE))
     })
 }
 

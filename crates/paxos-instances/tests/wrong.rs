@@ -5,7 +5,7 @@ use std::{fs, path::Path};
 
 use paxos_instances::{Effects, Event, Message, OfBasic, Options, Record};
 use paxos_messages::{
-    Wrapper,
+    Tunable as _, Tuning, Wrapper,
     multi::{Entry, Output, Request, Timer},
     single,
 };
@@ -96,7 +96,7 @@ fn run_script(name: &str, bug: Bug) -> (Vec<Invariant>, Vec<String>) {
     let script =
         Script::parse(&fs::read_to_string(path).expect("the script can be read")).expect("the script can be parsed");
 
-    let new_replica = |id| OfBasic::new(id, script.header.quorums, Options::default());
+    let new_replica = |id| OfBasic::new(id, script.header.quorums, Options::default()).tuned(Tuning::NONE);
     let world =
         World::new(script.header.setting(), |id| BuggyReplica { replica: new_replica(id), bug, last_command: None });
     let replayed = script.replay(world, &mut ()).expect("the script can be replayed");

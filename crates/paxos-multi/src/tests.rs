@@ -15,7 +15,7 @@ mod thrifty;
 use alloc::{collections::BTreeMap, vec, vec::Vec};
 
 use paxos_messages::{
-    Ballot, Slot,
+    Ballot, Slot, Tunable as _, Tuning,
     multi::{Entry, Message, Output, Request, Timer},
 };
 use paxos_process::{NodeId, NodeSet};
@@ -55,7 +55,9 @@ struct Cluster {
 
 impl Cluster {
     fn new(quorums: Quorums) -> Self {
-        Self::with_replicas(quorums, |id| Replica::new(id, quorums, Options { window: WINDOW, ..Options::default() }))
+        Self::with_replicas(quorums, |id| {
+            Replica::new(id, quorums, Options { window: WINDOW, ..Options::default() }).tuned(Tuning::NONE)
+        })
     }
 
     fn with_replicas(quorums: Quorums, new_replica: impl Fn(NodeId) -> Replica<u64>) -> Self {
@@ -299,7 +301,7 @@ fn stale_progress_blocks_a_transfer_unless_the_driver_checks_the_lag() {
     let target = NodeId(2);
     for driver_checks_lag in [false, true] {
         let mut cluster = Cluster::with_replicas(majority(2), |id| {
-            let replica = Replica::new(id, majority(2), Options::default());
+            let replica = Replica::new(id, majority(2), Options::default()).tuned(Tuning::NONE);
             if driver_checks_lag { replica.measured() } else { replica }
         });
         cluster.request(leader, Request::Campaign).deliver_all();

@@ -3,7 +3,7 @@
 //! scripts don't reach. Each test passes messages directly to one replica.
 
 use paxos_multi::{
-    Options, Replica,
+    Options, Replica, Tunable as _, Tuning,
     members::Commands,
     messages::{
         Ballot, Phase, Slot,
@@ -29,7 +29,7 @@ struct Node {
 
 impl Node {
     fn new(quorums: Quorums) -> Self {
-        let replica = Replica::new(NodeId(1), quorums, Options::default());
+        let replica = Replica::new(NodeId(1), quorums, Options::default()).tuned(Tuning::NONE);
         Self { replica, disk: Vec::new() }
     }
 

@@ -7,7 +7,10 @@ use std::{
     hash::{Hash, Hasher},
 };
 
-use paxos_messages::multi::{Effects, Event, Request, Timer};
+use paxos_messages::{
+    Tunable as _, Tuning,
+    multi::{Effects, Event, Request, Timer},
+};
 use paxos_multi::{Options, Replica};
 use paxos_process::{NodeId, NodeSet, Outgoing, Process};
 use paxos_quorums::Quorums;
@@ -84,7 +87,7 @@ impl Cluster {
     /// A cluster of `count` nodes, led by the first.
     fn new(count: u8, options: Options) -> Self {
         let quorums = Quorums::majority(NodeSet::first(count)).expect("the cluster has members");
-        let nodes = quorums.members().iter().map(|id| Replica::new(id, quorums, options)).collect();
+        let nodes = quorums.members().iter().map(|id| Replica::new(id, quorums, options).tuned(Tuning::NONE)).collect();
         let mut cluster = Self {
             nodes,
             out: Effects::new(),

@@ -9,7 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use paxos_epaxos::{Message, Note, Output, Request, Timer};
-use paxos_messages::{multi, single};
+use paxos_messages::{Tunable as _, Tuning, multi, single};
 use paxos_process::{Effects, Event, EventOf, NodeId, NodeSet, Past, Process, TimerOp};
 use paxos_quorums::Quorums;
 
@@ -28,7 +28,9 @@ fn fast_paxos_detects_an_outdated_copy() {
 
 #[test]
 fn multi_paxos_detects_an_outdated_copy() {
-    let mut cluster = Cluster::new(|id| paxos_multi::Replica::new(id, majority(), paxos_multi::Options::default()));
+    let mut cluster = Cluster::new(|id| {
+        paxos_multi::Replica::new(id, majority(), paxos_multi::Options::default()).tuned(Tuning::NONE)
+    });
 
     let missing = cluster.missing_after(multi::Request::Campaign);
     assert_eq!(missing, ["its own ballot in round 1", "its promise of ballot b1.1"]);
@@ -40,21 +42,24 @@ fn multi_paxos_detects_an_outdated_copy() {
 
 #[test]
 fn a_node_recovering_from_a_lost_disk_is_not_considered_outdated() {
-    let node = paxos_multi::Replica::<char>::without_memory(N1, majority(), paxos_multi::Options::default(), 7);
+    let node = paxos_multi::Replica::<char>::without_memory(N1, majority(), paxos_multi::Options::default(), 7)
+        .tuned(Tuning::NONE);
     // Even a peer that claims to know everything can't show that this node is missing anything.
     assert_eq!(node.past(N1).lacks(Past::ALL), None);
 }
 
 #[test]
 fn raft_detects_an_outdated_copy() {
-    let mut cluster = Cluster::new(|id| paxos_raft::Replica::new(id, majority(), paxos_raft::Options::default()));
+    let mut cluster =
+        Cluster::new(|id| paxos_raft::Replica::new(id, majority(), paxos_raft::Options::default()).tuned(Tuning::NONE));
     assert_eq!(cluster.missing_after(multi::Request::Campaign), ["its term 1", "its entry for slot 0 in term 1"]);
     assert_eq!(cluster.missing_after(multi::Request::Propose('a'))[1], "its entry for slot 1 in term 1");
 }
 
 #[test]
 fn a_leaderless_log_detects_an_outdated_copy() {
-    let mut cluster = Cluster::new(|id| paxos_instances::OfBasic::new(id, majority(), Default::default()));
+    let mut cluster =
+        Cluster::new(|id| paxos_instances::OfBasic::new(id, majority(), Default::default()).tuned(Tuning::NONE));
     assert_eq!(cluster.missing_after(multi::Request::Propose('a')), ["its promise or vote for slot 0"; 2]);
     assert_eq!(cluster.missing_after(multi::Request::Propose('b')), ["its promise or vote for slot 1"; 2]);
 }
@@ -135,7 +140,7 @@ fn recovering_an_unused_command_number_does_not_stop_its_owner() {
 }
 
 fn epaxos_replica(id: NodeId) -> paxos_epaxos::Replica<Note> {
-    paxos_epaxos::Replica::new(id, majority())
+    paxos_epaxos::Replica::new(id, majority()).tuned(Tuning::NONE)
 }
 
 fn append_request(text: &str) -> Request<Note> {

@@ -5,7 +5,7 @@
 //! messages have proved. In the expected texts, `b2.1` is the ballot of node 1 in round 2.
 
 use paxos_messages::{
-    Ballot, Slot,
+    Ballot, Slot, Tunable as _, Tuning,
     multi::{self, Entry, Output, Request, Timer},
 };
 use paxos_process::{Effects, Event, NodeId, NodeSet, Past, Process};
@@ -96,8 +96,8 @@ fn a_follower_does_not_confirm_an_entry_that_contradicts_its_snapshot() {
 fn a_node_with_current_data_is_never_mistaken_for_an_outdated_copy() {
     let options = paxos_multi::Options { retain: 1, ..Default::default() };
     for seed in 1..=20 {
-        run_with_random_faults(|id| paxos_multi::Replica::new(id, majority(), options), seed);
-        run_with_random_faults(|id| raft::Replica::new(id, majority(), options), seed);
+        run_with_random_faults(|id| paxos_multi::Replica::new(id, majority(), options).tuned(Tuning::NONE), seed);
+        run_with_random_faults(|id| raft::Replica::new(id, majority(), options).tuned(Tuning::NONE), seed);
     }
 }
 
@@ -226,11 +226,11 @@ impl<P: Process + Clone> Follower<P> {
 }
 
 fn multi_follower() -> Follower<paxos_multi::Replica<char>> {
-    Follower::new(paxos_multi::Replica::new(N2, majority(), paxos_multi::Options::default()))
+    Follower::new(paxos_multi::Replica::new(N2, majority(), paxos_multi::Options::default()).tuned(Tuning::NONE))
 }
 
 fn raft_follower() -> Follower<raft::Replica<char>> {
-    Follower::new(raft::Replica::new(N2, majority(), raft::Options::default()))
+    Follower::new(raft::Replica::new(N2, majority(), raft::Options::default()).tuned(Tuning::NONE))
 }
 
 fn majority() -> Quorums {

@@ -122,11 +122,11 @@ pub struct TaskRunner<W> {
 impl<W> TaskRunner<W> {
     /// Prepares to run `task` on the cluster that `header` describes, with processes that use `quorums`. `spec`
     /// describes those processes without their tuning (the optional optimisations that `header` enables), which is
-    /// added here.
+    /// added here. The code states even an empty tuning, because the default gains options in later versions.
     pub fn new(header: &Header, task: W, quorums: Quorums, mut spec: ProcessSpec) -> Self {
         let tuning = tuning(header);
-        if tuning != Tuning::NONE {
-            spec.constructor += &format!(".tuned(Tuning::named(&{:?}))", tuning.names().collect::<Vec<_>>());
+        if is_tunable(&header.protocol) {
+            spec.constructor += &format!(".tuned({})", tuning_expression(tuning));
             spec.imports.push("paxos_sim::{Tunable, Tuning}");
             spec.imports.sort_unstable();
         }
@@ -188,6 +188,23 @@ fn protocol_list() -> String {
         "{protocols}, or one of the key-value stores built on them: {}",
         quote_all(Protocol::ALL.map(Protocol::world).to_vec())
     )
+}
+
+/// Whether the processes of this protocol or store accept a [`Tuning`].
+fn is_tunable(protocol_name: &str) -> bool {
+    find(protocol_name).is_some_and(|(entry, _)| match entry.purpose {
+        Purpose::Log => entry.name != "small",
+        Purpose::LogWithoutLeader | Purpose::Graph => true,
+        Purpose::Decision | Purpose::Registers => false,
+    })
+}
+
+/// Returns the Rust expression for `tuning`.
+fn tuning_expression(tuning: Tuning) -> String {
+    if tuning == Tuning::NONE {
+        return "Tuning::NONE".to_owned();
+    }
+    format!("Tuning::named(&{:?})", tuning.names().collect::<Vec<_>>())
 }
 
 /// Returns the Rust expression that creates a replica, given the expression for its `quorums`.

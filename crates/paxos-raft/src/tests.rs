@@ -9,7 +9,7 @@ mod log_repair;
 use alloc::{collections::BTreeSet, string::ToString, vec, vec::Vec};
 
 use paxos_messages::{
-    Slot,
+    Slot, Tunable as _, Tuning,
     multi::{Entry, PART, PARTS, Request, Timer},
 };
 use paxos_process::{NodeId, NodeSet, Process};
@@ -30,7 +30,7 @@ fn majority(node_count: u8) -> Quorums {
 /// Creates a cluster in which n1 has been elected and all disks sync immediately.
 fn cluster_with_leader(quorums: Quorums, options: Options) -> World<Replica<u64>> {
     let setting = Setting { quorums, disk: Disk::AtOnce, loopback: Loopback::AtOnce };
-    let mut world = World::new(setting, |id| Replica::new(id, quorums, options));
+    let mut world = World::new(setting, |id| Replica::new(id, quorums, options).tuned(Tuning::NONE));
 
     submit(&mut world, LEADER, Request::Campaign);
     assert!(world.process(LEADER).serves());
@@ -149,8 +149,9 @@ fn leases_do_not_delay_a_leadership_transfer() {
         let quorums = majority(3);
         let options = Options::default();
         let setting = Setting { quorums, disk: Disk::AtOnce, loopback: Loopback::AtOnce };
-        let mut world =
-            World::new(setting, |id| Replica::new(id, quorums, options).leased(nodes_with_leases.contains(id)));
+        let mut world = World::new(setting, |id| {
+            Replica::new(id, quorums, options).tuned(Tuning::NONE).leased(nodes_with_leases.contains(id))
+        });
 
         // After it starts, a node with leases doesn't vote until this timer has fired.
         for id in nodes_with_leases {

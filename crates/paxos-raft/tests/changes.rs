@@ -5,7 +5,7 @@
 //! *final entry*. The command `members 1: n2 n3` is change number 1, and makes n2 and n3 the voters.
 
 use paxos_raft::{
-    Options, Record, Replica, Term,
+    Options, Record, Replica, Term, Tunable as _, Tuning,
     members::{Changeable, Commands, Configuration},
     messages::{
         Slot,
@@ -28,8 +28,11 @@ const N3: NodeId = NodeId(3);
 fn new_cluster(initial_count: u8, with_leases: bool, disk: Disk) -> Cluster {
     let [quorums, initial_quorums] =
         [ALL_NODES, NodeSet::first(initial_count)].map(|nodes| Quorums::majority(nodes).unwrap());
-    let new_replica =
-        |id| Replica::new(id, initial_quorums, Options { retain: 0, ..Options::default() }).leased(with_leases);
+    let new_replica = |id| {
+        Replica::new(id, initial_quorums, Options { retain: 0, ..Options::default() })
+            .tuned(Tuning::NONE)
+            .leased(with_leases)
+    };
 
     // A leader that loses its reply to itself wouldn't count its own log until its next entry.
     let loopback = Loopback::AtOnce;
@@ -300,8 +303,9 @@ fn a_membership_change_ends_the_lease() {
 fn with_leases_a_follower_replies_only_once_its_term_is_durable() {
     use paxos_raft::{Effects, Event, Message, Position, Term, messages::Slot};
 
-    let mut follower =
-        Replica::<String>::new(N2, Quorums::majority(ALL_NODES).unwrap(), Options::default()).leased(true);
+    let mut follower = Replica::<String>::new(N2, Quorums::majority(ALL_NODES).unwrap(), Options::default())
+        .tuned(Tuning::NONE)
+        .leased(true);
     let term = Term(2);
     let before = Position { term: Term(1), end: Slot(3) };
     let message = Message::AppendEntries { term, before, entry: None, chosen: Slot(0), everywhere: Slot(0), round: 1 };

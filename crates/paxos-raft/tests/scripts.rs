@@ -5,7 +5,7 @@
 
 use std::path::Path;
 
-use paxos_raft::{Options, Replica, members::Commands, process::NodeSet, quorums::Quorums};
+use paxos_raft::{Options, Replica, Tunable as _, Tuning, members::Commands, process::NodeSet, quorums::Quorums};
 use paxos_sim::{Header, World, golden};
 
 #[test]
@@ -20,7 +20,7 @@ fn scripts_match_their_golden_output() {
             Quorums::majority(NodeSet::first(option_or("members", 0) as u8)).unwrap_or(header.quorums);
 
         World::new(header.setting(), |id| {
-            Replica::<String>::new(id, initial_quorums, options).changeable(Commands::text())
+            Replica::<String>::new(id, initial_quorums, options).tuned(Tuning::NONE).changeable(Commands::text())
         })
     };
 

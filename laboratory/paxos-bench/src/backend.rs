@@ -3,7 +3,7 @@
 use std::{fmt, sync::atomic::AtomicBool};
 
 use paxos_catalogue::{Make, Options, StoreNode, Tuning, Visitor, enter};
-use paxos_kv::Service;
+use paxos_kv::{Service, Tunable as _};
 use paxos_quorums::Quorums;
 use serde::{Deserialize, Serialize};
 
@@ -176,7 +176,7 @@ impl Contender {
             }
             Kind::Buggy(bug) => launcher.store(|id, quorums| {
                 let replica = paxos_multi::Replica::new(id, quorums, options.log).leased(options.leases);
-                BuggyNode::new(Service::new(replica, store_options), bug)
+                BuggyNode::new(Service::new(replica, store_options).tuned(Tuning::NONE), bug)
             }),
             Kind::Own { start, .. } => {
                 launcher.store(|id, quorums| OwnLogStore::new(start, id, quorums, timing, store_options))

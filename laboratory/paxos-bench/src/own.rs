@@ -21,7 +21,7 @@ use paxos_catalogue::{StoreNode, Subject};
 use paxos_codec::{decode_long, encode_long};
 use paxos_kv::{Batch, Service};
 use paxos_messages::{
-    Ballot, Bytes, Fact, Memory, Observed, Phase, Slot, Wrapper,
+    Ballot, Bytes, Fact, Memory, Observed, Phase, Slot, Tunable, Tuning, Wrapper,
     multi::{Entry, Heartbeat, Output, Request, Timer},
 };
 use paxos_process::{Effects, EffectsOf, Event, EventOf, NodeId, Outgoing, Process};
@@ -146,6 +146,13 @@ pub(crate) struct ErasedLog {
     step_fn: Option<StepFn>,
 }
 
+/// The log chooses its own options when it is created, so a tuning affects only the service around it.
+impl Tunable for ErasedLog {
+    fn tuned(self, _: Tuning) -> Self {
+        self
+    }
+}
+
 impl Process for ErasedLog {
     type Message = Encoded;
     type Record = Encoded;
@@ -216,7 +223,7 @@ impl OwnLogStore {
         options: paxos_kv::Options,
     ) -> Self {
         let log = ErasedLog { start, id, quorums, timing, records: Vec::new(), step_fn: None };
-        Self { store: Service::new(log, options), was_started: Arc::default() }
+        Self { store: Service::new(log, options).tuned(Tuning::NONE), was_started: Arc::default() }
     }
 }
 

@@ -227,12 +227,12 @@ impl Claim {
             Protocol::Small(bounds) => {
                 search.run("small", bounds, |id, quorums| small::Reads::new(small::Replica::new(id, quorums)))
             }
-            Protocol::OfBasic(bounds) => {
-                search.run("log of basic", bounds, |id, quorums| instances::OfBasic::new(id, quorums, log_options))
-            }
-            Protocol::OfFast(bounds) => {
-                search.run("log of fast", bounds, |id, quorums| instances::OfFast::new(id, quorums, log_options))
-            }
+            Protocol::OfBasic(bounds) => search.run("log of basic", bounds, |id, quorums| {
+                instances::OfBasic::new(id, quorums, log_options).tuned(Tuning::NONE)
+            }),
+            Protocol::OfFast(bounds) => search.run("log of fast", bounds, |id, quorums| {
+                instances::OfFast::new(id, quorums, log_options).tuned(Tuning::NONE)
+            }),
 
             Protocol::Raft(bounds) => search.run("raft", bounds, raft_replica),
             Protocol::RaftPartitioned(bounds) => {

@@ -6,10 +6,10 @@
 //!
 //! ```
 //! use paxos_models::simulated;
-//! use paxos_sim::timed;
+//! use paxos_sim::{Tunable, Tuning, timed};
 //!
 //! let run = timed::simulate(&simulated::multi(3, |id, quorums, options| {
-//!     paxos_multi::Replica::<String>::new(id, quorums, options)
+//!     paxos_multi::Replica::<String>::new(id, quorums, options).tuned(Tuning::NONE)
 //! }), 7, &mut ());
 //! assert_eq!(run.violation, None);
 //! ```

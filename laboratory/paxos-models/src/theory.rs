@@ -7,7 +7,7 @@
 //! ```
 //! use paxos_messages::{multi::{Output, Request}};
 //! use paxos_models::theory::{Price, price};
-//! use paxos_multi::{Options, Replica};
+//! use paxos_multi::{Options, Replica, Tunable, Tuning};
 //! use paxos_process::{NodeId, NodeSet};
 //! use paxos_quorums::Quorums;
 //!
@@ -15,7 +15,8 @@
 //! let before = [(leader, Request::Campaign)];
 //! let asked = (leader, Request::Propose('a'));
 //! let is_answer = |output: &Output<char>| matches!(output, Output::Chosen { .. });
-//! let found = price(quorums, |id| Replica::new(id, quorums, Options::default()), &before, asked, is_answer);
+//! let new_replica = |id| Replica::new(id, quorums, Options::default()).tuned(Tuning::NONE);
+//! let found = price(quorums, new_replica, &before, asked, is_answer);
 //! assert_eq!(found, Some(Price { messages: 10, delays: 4, syncs: 1, all_syncs: 5 }));
 //! # Ok::<(), paxos_quorums::QuorumError>(())
 //! ```

@@ -6,7 +6,7 @@
 
 use paxos::members::Commands;
 use paxos_models::simulated;
-use paxos_sim::timed::simulate;
+use paxos_sim::{Tunable as _, Tuning, timed::simulate};
 // `paxos-sweep` has already compiled this simulation, and linking it lets the compiler reuse that code.
 use paxos_sweep as _;
 
@@ -17,7 +17,8 @@ fn multi_paxos_changes_its_members_despite_faults() {
     // A thrifty leader contacts only as many acceptors as it needs, and a leased one serves reads under a lease.
     for (window, is_thrifty, has_leases) in [(1, false, false), (2, true, false), (3, false, true)] {
         let system = simulated::multi(3, |id, quorums, options| {
-            let replica = paxos_multi::Replica::new(id, quorums, paxos_multi::Options { window, ..options });
+            let replica =
+                paxos_multi::Replica::new(id, quorums, paxos_multi::Options { window, ..options }).tuned(Tuning::NONE);
             replica.thrifty(is_thrifty).leased(has_leases).changeable(Commands::text())
         });
         let system = system.spare(3);

@@ -9,7 +9,7 @@
 use std::hash::Hash;
 
 use paxos_cas::Edit;
-use paxos_messages::{Observed, multi, single};
+use paxos_messages::{Observed, Tunable as _, Tuning, multi, single};
 use paxos_models::theory::{Price, price};
 use paxos_multi::Options;
 use paxos_process::{NodeId, NodeSet, Process as _};
@@ -136,10 +136,10 @@ fn fast_paxos_takes_one_round_trip() {
 #[test]
 fn a_leaderless_slot_costs_the_same_as_a_single_decision() {
     let proposal_at = |node| [(NodeId(node), multi::Request::Propose("a".to_owned()))];
-    let basic_log = |id, quorums| paxos_instances::OfBasic::new(id, quorums, Options::default());
+    let basic_log = |id, quorums| paxos_instances::OfBasic::new(id, quorums, Options::default()).tuned(Tuning::NONE);
     assert_cost("A log of Basic Paxos", measurement(majority, basic_log, &proposal_at(1), is_chosen), two_phase_cost);
 
-    let fast_log = |id, quorums| paxos_instances::OfFast::new(id, quorums, Options::default());
+    let fast_log = |id, quorums| paxos_instances::OfFast::new(id, quorums, Options::default()).tuned(Tuning::NONE);
     for (node, name, messages_per_peer) in
         [(1, "A log of Fast Paxos, its coordinator", 3), (2, "A log of Fast Paxos, another node", 5)]
     {
@@ -154,13 +154,14 @@ fn a_leaderless_slot_costs_the_same_as_a_single_decision() {
 /// test therefore measures the second read.
 #[test]
 fn a_read_without_a_leader_needs_no_sync() {
-    let make = |id, quorums| paxos_instances::OfBasic::<String>::new(id, quorums, Options::default());
+    let make =
+        |id, quorums| paxos_instances::OfBasic::<String>::new(id, quorums, Options::default()).tuned(Tuning::NONE);
     let reads = [1, 2].map(|id| (CONTACT_NODE, multi::Request::Read(id)));
     assert_cost("A log of Basic Paxos, a read", measurement(majority, make, &reads, is_readable), read_cost);
 }
 
 fn multi_paxos(id: NodeId, quorums: Quorums) -> paxos_multi::Replica<String> {
-    paxos_multi::Replica::new(id, quorums, Options::default())
+    paxos_multi::Replica::new(id, quorums, Options::default()).tuned(Tuning::NONE)
 }
 
 #[test]
@@ -171,7 +172,7 @@ fn multi_paxos_and_raft_cost_the_same() {
     let measure = measurement(majority, multi_paxos, &requests, is_chosen);
     assert_cost("Multi-Paxos, stable leader", measure, stable_leader_cost);
 
-    let raft = |id, quorums| paxos_raft::Replica::new(id, quorums, Options::default());
+    let raft = |id, quorums| paxos_raft::Replica::new(id, quorums, Options::default()).tuned(Tuning::NONE);
     assert_cost("Raft, stable leader", measurement(majority, raft, &requests, is_chosen), stable_leader_cost);
 }
 
@@ -232,12 +233,13 @@ fn egalitarian_paxos_takes_one_round_trip_or_two() {
     let is_response = |output: &Output<Note>| matches!(output, Output::Executed { is_asked: true, .. });
 
     let fast_path_cost = |nodes| Price { syncs: 3, all_syncs: nodes + 1 + nodes, ..fast_ballot_cost(nodes, 3) };
-    let measure = measurement(majority, Replica::new, &requests, is_response);
+    let measure =
+        measurement(majority, |id, quorums| Replica::new(id, quorums).tuned(Tuning::NONE), &requests, is_response);
     assert_cost("Egalitarian Paxos, fast path", measure, fast_path_cost);
 
     // Only the other nodes have seen a conflicting command. The owner knows only that it was committed as a no-op.
     let with_conflict = |id, quorums| {
-        let mut replica = Replica::new(id, quorums);
+        let mut replica = Replica::new(id, quorums).tuned(Tuning::NONE);
         let conflict_id = CommandId { owner: NodeId(2), number: 1 };
         if id != CONTACT_NODE {
             replica.replay(Record::Seen {

@@ -74,17 +74,17 @@ pub(crate) fn visit_reconfigurable<W: Visitor<char>>(
     visitor: W,
 ) -> W::Output {
     match (protocol, bug) {
-        ("raft", None) => {
-            visitor.any(move |id, quorums| paxos_raft::Replica::<String>::new(id, quorums, log_options).with_changes())
-        }
+        ("raft", None) => visitor.any(move |id, quorums| {
+            paxos_raft::Replica::<String>::new(id, quorums, log_options).tuned(Tuning::NONE).with_changes()
+        }),
         ("raft", Some(_)) => {
             let make =
                 move |id, quorums| WrongRaft::<String>::with_options(bug, id, quorums, log_options).with_changes();
             visitor.any(make)
         }
-        (_, None) => {
-            visitor.any(move |id, quorums| paxos_multi::Replica::<String>::new(id, quorums, log_options).with_changes())
-        }
+        (_, None) => visitor.any(move |id, quorums| {
+            paxos_multi::Replica::<String>::new(id, quorums, log_options).tuned(Tuning::NONE).with_changes()
+        }),
         (_, Some(_)) => {
             let make =
                 move |id, quorums| WrongLog::<String>::with_options(bug, id, quorums, log_options).with_changes();

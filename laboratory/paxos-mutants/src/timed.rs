@@ -13,7 +13,7 @@ use std::{
     time::Duration,
 };
 
-use paxos_messages::{Ballot, Timed, Timeouts, single::Record};
+use paxos_messages::{Ballot, Timed, Timeouts, Tunable as _, Tuning, single::Record};
 use paxos_models::simulated::{Clocked, Schedule};
 use paxos_process::{NodeId, NodeSet, Process};
 use paxos_quorums::Quorums;
@@ -38,7 +38,9 @@ pub(crate) fn simulate_timed(mutant: Mutant, inject_bug: bool, mut seeds: Range<
         let scenario = TimedScenario::for_mutant(mutant, seed);
         let basic = |id, quorums| with_old_promise(mutant, id, paxos_basic::Replica::<char>::new(id, quorums));
         let wrong_basic = |id, quorums| with_old_promise(mutant, id, Wrong::<char>::new(bug, id, quorums));
-        let multi = |id, quorums| paxos_multi::Replica::<char>::new(id, quorums, paxos_multi::Options::default());
+        let multi = |id, quorums| {
+            paxos_multi::Replica::<char>::new(id, quorums, paxos_multi::Options::default()).tuned(Tuning::NONE)
+        };
 
         let failed = match (mutant.protocol(), inject_bug) {
             ("basic", false) => scenario.fails(basic),

@@ -57,21 +57,24 @@ fn run_checks(bug: Option<Mutant>) -> Vec<Check> {
 }
 
 fn check_correct_replicas() -> Vec<Check> {
-    let multi = |id, quorums| paxos_multi::Replica::new(id, quorums, paxos_multi::Options::default());
-    let raft = |id, quorums| paxos_raft::Replica::new(id, quorums, paxos_raft::Options::default());
+    let multi =
+        |id, quorums| paxos_multi::Replica::new(id, quorums, paxos_multi::Options::default()).tuned(Tuning::NONE);
+    let raft = |id, quorums| paxos_raft::Replica::new(id, quorums, paxos_raft::Options::default()).tuned(Tuning::NONE);
 
     [
         decision::checks(paxos_basic::Replica::new),
         fast::checks(paxos_fast::Replica::new),
         cas::checks(paxos_cas::Replica::new),
-        epaxos::checks(paxos_epaxos::Replica::new),
+        epaxos::checks(|id, quorums| paxos_epaxos::Replica::new(id, quorums).tuned(Tuning::NONE)),
         log::checks(multi),
         log::lease_checks(|id, quorums| multi(id, quorums).leased(true)),
         log::overlapping_read_checks(|id, quorums| multi(id, quorums).tuned(Tuning::SHIPPED)),
-        members::checks(paxos_multi::Replica::new),
+        members::checks(|id, quorums, options| paxos_multi::Replica::new(id, quorums, options).tuned(Tuning::NONE)),
         raft::checks(raft),
         raft::early_reply_checks(|id, quorums| raft(id, quorums).tuned(Tuning::SHIPPED)),
-        raft::membership_checks(|id, quorums| paxos_raft::Replica::new(id, quorums, paxos_raft::Options::default())),
+        raft::membership_checks(|id, quorums| {
+            paxos_raft::Replica::new(id, quorums, paxos_raft::Options::default()).tuned(Tuning::NONE)
+        }),
         service::checks(None),
         disk::checks(None),
     ]

@@ -2,7 +2,7 @@
 
 mod rules;
 
-use paxos_epaxos::{Note, Replica};
+use paxos_epaxos::{Note, Replica, Tunable as _, Tuning};
 use paxos_process::NodeId;
 use paxos_quorums::Quorums;
 
@@ -18,6 +18,6 @@ impl WrongEpaxos {
     /// Creates node `id` of a cluster. `bug` selects the rule to break, and `None` keeps all rules correct.
     #[must_use]
     pub fn new(bug: Option<Mutant>, id: NodeId, quorums: Quorums) -> Self {
-        Self { bug, quorums, replica: Epaxos::new(id, quorums), bug_state: BugState::default() }
+        Self { bug, quorums, replica: Epaxos::new(id, quorums).tuned(Tuning::NONE), bug_state: BugState::default() }
     }
 }

@@ -12,7 +12,7 @@ use std::hash::Hash;
 
 use paxos_kv::{Batch, Options, Service};
 use paxos_messages::{
-    Observed,
+    Observed, Tunable, Tuning,
     multi::{self, Entry, Heartbeat, Timer},
 };
 use paxos_process::NodeId;
@@ -34,6 +34,7 @@ pub trait LogReplica:
     > + Clone
     + Eq
     + Hash
+    + Tunable
 {
     /// Creates node `id` of a cluster. `bug` selects the rule to break.
     fn for_store(bug: Option<Mutant>, id: NodeId, quorums: Quorums) -> Self;
@@ -70,7 +71,10 @@ impl<L: LogReplica> WrongService<L> {
     /// Like `new`, but uses `L` to replicate the log.
     #[must_use]
     pub fn with_log(bug: Option<Mutant>, id: NodeId, quorums: Quorums, options: Options) -> Self {
-        let replica = Service::new(L::for_store(bug, id, quorums), options);
+        // Only the log gets the tuning that the bug needs.
+        let log_tuning = bug.map_or(Tuning::NONE, Mutant::tuning);
+        let service = Service::new(L::for_store(bug, id, quorums), options).tuned(Tuning::NONE);
+        let replica = service.map_replica(|log| log.tuned(log_tuning));
         Self { bug, quorums, replica, bug_state: BugState::default() }
     }
 

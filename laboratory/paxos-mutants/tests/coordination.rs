@@ -16,7 +16,7 @@ use paxos_coordination::{
 use paxos_kv::{
     Actions, Ask, Failure, Found, Operation, Outcome, Output, Query, Reply, Request::Campaign, State, Timer,
 };
-use paxos_messages::{Ballot, Bytes, Slot};
+use paxos_messages::{Ballot, Bytes, Slot, Tunable as _, Tuning};
 use paxos_models::{
     changed::{Change, Changed},
     claims::{self, Protocol},
@@ -61,7 +61,8 @@ fn detects_unconfirmed_lease_renewal() {
 
     for bug in [Bug::None, Bug::UnconfirmedRenewal] {
         let keeps_history = false;
-        let member = |id| Member::new(Replica::new(id, setting.quorums, OPTIONS), STORE, keeps_history);
+        let member =
+            |id| Member::new(Replica::new(id, setting.quorums, OPTIONS).tuned(Tuning::NONE), STORE, keeps_history);
         let mut world = World::new(setting, |id| Changed(member(id), bug));
         let mut successes = 0;
         let watch: &mut dyn paxos_sim::Watch<_> = &mut |happening: Happening<'_, Changed<Member, Bug>>| {

@@ -7,7 +7,7 @@
 use std::{hash::Hash, ops::RangeInclusive, time::Duration};
 
 use paxos_messages::{
-    Observed, Timed as _, Timeouts,
+    Observed, Timed as _, Timeouts, Tunable as _, Tuning,
     multi::{Request, Timer},
 };
 use paxos_models::simulated::{Mix, Schedule, multi};
@@ -70,8 +70,12 @@ where
 
 #[test]
 fn leases_must_be_limited_by_the_followers_timeouts() {
-    let multi = |id, quorums| paxos_multi::Replica::new(id, quorums, paxos_multi::Options::default()).leased(true);
-    let raft = |id, quorums| paxos_raft::Replica::new(id, quorums, paxos_raft::Options::default()).leased(true);
+    let multi = |id, quorums| {
+        paxos_multi::Replica::new(id, quorums, paxos_multi::Options::default()).tuned(Tuning::NONE).leased(true)
+    };
+    let raft = |id, quorums| {
+        paxos_raft::Replica::new(id, quorums, paxos_raft::Options::default()).tuned(Tuning::NONE).leased(true)
+    };
 
     let stale_runs = |is_limited| [count_stale_runs(multi, is_limited), count_stale_runs(raft, is_limited)];
     let with_limited_leases = stale_runs(true);
@@ -85,7 +89,9 @@ fn leases_must_be_limited_by_the_followers_timeouts() {
 /// leader in the meantime.
 #[test]
 fn lost_disk_is_recovered_when_one_node_has_a_longer_timeout() {
-    let replica = |id, quorums, options| paxos_multi::Replica::<String>::new(id, quorums, options).leased(true);
+    let replica = |id, quorums, options| {
+        paxos_multi::Replica::<String>::new(id, quorums, options).tuned(Tuning::NONE).leased(true)
+    };
     let system =
         multi(5, replica).mixed(Mix { elections: [(NodeId(3), ms(800)..=ms(1_600))].into(), ..Mix::default() });
 

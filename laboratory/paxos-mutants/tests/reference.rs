@@ -10,7 +10,7 @@ use std::{
 
 use paxos_cas::Edit;
 use paxos_check::{Checkable, Limits, Verdict, check};
-use paxos_messages::{Fact, Memory, Observed, Phase, Slot, Tunable};
+use paxos_messages::{Fact, Memory, Observed, Phase, Slot, Tunable, Tuning};
 use paxos_mutants::{Exposure, Mutant, Subject as _, Wrong, WrongCas, WrongEpaxos, WrongFast, WrongLog, WrongRaft};
 use paxos_process::{Effects, EffectsOf, EventOf, NodeId, Process};
 use paxos_quorums::Quorums;
@@ -147,12 +147,15 @@ fn compare_replicas(mutant: Mutant, bug: Option<Mutant>, depth: usize) -> bool {
             )
         }),
         "epaxos" => search(mutant, depth, |id, quorums| {
-            Lockstep::new(paxos_epaxos::Replica::new(id, quorums), WrongEpaxos::new(bug, id, quorums))
+            Lockstep::new(
+                paxos_epaxos::Replica::new(id, quorums).tuned(Tuning::NONE),
+                WrongEpaxos::new(bug, id, quorums),
+            )
         }),
         "multi" if mutant.changes_members() => search(mutant, depth, |id, quorums| {
             let window = mutant.scenario().and_then(|scenario| scenario.window()).expect("a window");
             let options = paxos_multi::Options { window, ..paxos_multi::Options::default() };
-            let replica = paxos_multi::Replica::<String>::new(id, quorums, options);
+            let replica = paxos_multi::Replica::<String>::new(id, quorums, options).tuned(Tuning::NONE);
             Lockstep::new(replica.with_changes(), WrongLog::with_options(bug, id, quorums, options).with_changes())
         }),
         "multi" => search(mutant, depth, |id, quorums| {
@@ -160,7 +163,8 @@ fn compare_replicas(mutant: Mutant, bug: Option<Mutant>, depth: usize) -> bool {
             Lockstep::new(replica.tuned(mutant.tuning()), WrongLog::new(bug, id, quorums).tuned(mutant.tuning()))
         }),
         _ if mutant.changes_members() => search(mutant, depth, |id, quorums| {
-            let replica = paxos_raft::Replica::<String>::new(id, quorums, paxos_raft::Options::default());
+            let replica =
+                paxos_raft::Replica::<String>::new(id, quorums, paxos_raft::Options::default()).tuned(Tuning::NONE);
             Lockstep::new(replica.with_changes(), WrongRaft::new(bug, id, quorums).with_changes())
         }),
         _ => search(mutant, depth, |id, quorums| {

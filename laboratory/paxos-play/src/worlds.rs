@@ -4,7 +4,7 @@
 //! replicated log from the labs. Each world comes with a [`ProcessSpec`], the Rust source code that creates its nodes,
 //! so that a run can be exported as a test.
 
-use paxos_catalogue::{Options, acceptors};
+use paxos_catalogue::{Options, Tuning, acceptors, options_for, tuning};
 use paxos_lab_log::{Cluster, Node, PROTOCOL as LAB_PROTOCOL, Rules};
 pub use paxos_mutants::visit;
 use paxos_mutants::{Mutant, store_world};
@@ -48,6 +48,7 @@ pub fn run_in_world<W: WorldTask>(header: &Header, use_correct_rules: bool, task
         Some(mutant) => format!("Some(Mutant::{mutant})"),
         None => "None::<Mutant>".to_owned(),
     };
+    let header = &with_mutant_tuning(header, active_mutant);
 
     // Mutants of membership changes.
     if mutant.changes_members() {
@@ -70,12 +71,24 @@ pub fn run_in_world<W: WorldTask>(header: &Header, use_correct_rules: bool, task
 
     // Mutants of the key-value store.
     let options_code = "Options { pipeline: 2, batch_commands: 1, compact_after: 60, ..Options::default() }";
-    let constructor = format!("WrongService::new({mutant_code}, id, quorums, {options_code})");
-    let imports = vec!["paxos_kv::Options", "paxos_mutants::{Mutant, WrongService}"];
+    let constructor = format!("WrongService::new({mutant_code}, id, quorums, {options_code}).tuned(Tuning::NONE)");
+    let imports = vec!["paxos_kv::Options", "paxos_mutants::{Mutant, WrongService}", "paxos_sim::{Tunable, Tuning}"];
     let spec = ProcessSpec::new(imports, "WrongService", constructor);
 
     let takes_snapshots = true;
     Ok(task.run(|| store_world(active_mutant, setting, takes_snapshots), &spec))
+}
+
+/// Returns a copy of `header` that lists the tuning options that the nodes run with. If it has none of its own, these
+/// are the ones that `mutant` needs.
+fn with_mutant_tuning(header: &Header, mutant: Option<Mutant>) -> Header {
+    let mut header = header.clone();
+    if let Some(mutant) = mutant
+        && tuning(&header) == Tuning::NONE
+    {
+        header.options.extend(options_for(&header.protocol, mutant.tuning()));
+    }
+    header
 }
 
 /// Returns the Rust source code that creates a Raft or Multi-Paxos node with membership changes.

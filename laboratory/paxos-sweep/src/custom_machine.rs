@@ -119,7 +119,8 @@ macro_rules! with_service {
 
 impl UpgradableNode {
     pub(crate) fn new(replica: Replica<Batch>, options: Options, is_upgraded: bool) -> Self {
-        let service = VersionedService::V1(Service::of(replica, options).changeable());
+        let tuning = replica.tuning();
+        let service = VersionedService::V1(Service::of(replica, options).changeable().tuned(tuning));
         Self { service, is_upgraded: Function(Rc::new(Cell::new(is_upgraded))) }
     }
 

@@ -15,7 +15,7 @@ use paxos_coordination::{
     withdrawal,
 };
 use paxos_kv::{Ask, Command, Found, Machine, Options, Outcome, Output, Query, Reply, Request::Campaign, Timer};
-use paxos_messages::{Observed as _, multi};
+use paxos_messages::{Observed as _, Tunable as _, Tuning, multi};
 use paxos_multi::Replica;
 use paxos_process::{Effects, Event, EventOf, NodeId, NodeSet, Outgoing, Process as _};
 use paxos_quorums::Quorums;
@@ -24,7 +24,11 @@ use paxos_quorums::Quorums;
 fn settings_survive_the_loss_of_a_disk() {
     let new_member = |keeps_history| -> Member {
         let quorums = Quorums::majority(NodeSet::first(3)).unwrap();
-        Member::new(Replica::new(N2, quorums, paxos_multi::Options::default()), Options::default(), keeps_history)
+        Member::new(
+            Replica::new(N2, quorums, paxos_multi::Options::default()).tuned(Tuning::NONE),
+            Options::default(),
+            keeps_history,
+        )
     };
     let lose_disk = |member: Member| member.without_memory(7).unwrap();
     let configure = |member: Member| member.halving_above(100).reporting_every(TICK);
@@ -421,8 +425,16 @@ impl Cluster {
     /// Like `new`, but with automatic compaction unless `keeps_history` is true.
     fn with_keeps_history(keeps_history: bool) -> Self {
         let quorums = Quorums::majority(NodeSet::first(3)).unwrap();
-        let new_member =
-            |id| (id, Member::new(Replica::new(id, quorums, Default::default()), Options::default(), keeps_history));
+        let new_member = |id| {
+            (
+                id,
+                Member::new(
+                    Replica::new(id, quorums, Default::default()).tuned(Tuning::NONE),
+                    Options::default(),
+                    keeps_history,
+                ),
+            )
+        };
         let mut cluster =
             Self { members: [N1, N2, N3].map(new_member).into(), sent: Vec::new(), replies: BTreeMap::new() };
 

@@ -15,7 +15,7 @@ use paxos_coordination::{
     decode,
 };
 use paxos_kv::{Options, Output, Reply, Timer};
-use paxos_multi::Replica;
+use paxos_multi::{Replica, Tunable as _, Tuning};
 use paxos_process::{Effects, Event, EventOf, NodeId, NodeSet, Process as _, TimerOp};
 use paxos_quorums::Quorums;
 
@@ -40,7 +40,7 @@ impl Node {
     /// Creates a leader with `count` keys, named `k/00000` and so on.
     fn with_keys(count: usize) -> Self {
         let quorums = Quorums::majority(NodeSet::first(1)).unwrap();
-        let replica = Replica::new(NodeId(1), quorums, paxos_multi::Options::default());
+        let replica = Replica::new(NodeId(1), quorums, paxos_multi::Options::default()).tuned(Tuning::NONE);
         let member = Member::new(replica, Options::default(), true).reporting_every(3 * TICK);
         let mut node = Self { member, next_id: 0, replies: BTreeMap::new(), cooldowns: 0 };
 

@@ -1,7 +1,7 @@
 //! Tests snapshot transfer in a simulated cluster. `paxos-models` runs similar clusters with random faults.
 
 use paxos_kv::{Ask, Batch, Command, Options, Outcome, Output, Reply, Request, Service, SessionId, Written};
-use paxos_messages::multi::Timer;
+use paxos_messages::{Tunable as _, Tuning, multi::Timer};
 use paxos_multi::Replica;
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
@@ -23,7 +23,8 @@ fn apply_and_settle(world: &mut World<KvNode>, choice: &ChoiceOf<KvNode>) -> Vec
 fn cluster_with_leader(options: Options) -> World<KvNode> {
     let quorums = Quorums::majority(NodeSet::first(3)).unwrap();
     let new_replica = move |id| Replica::new(id, quorums, paxos_multi::Options { window: 4, retain: 0 });
-    let mut world = World::new(Setting::new(quorums), move |id| Service::new(new_replica(id), options));
+    let mut world =
+        World::new(Setting::new(quorums), move |id| Service::new(new_replica(id), options).tuned(Tuning::NONE));
 
     let open_session = |token| Request::client(token, Ask::Execute(Command::Open { nonce: 0 }));
     for request in [Request::Campaign, open_session(0), open_session(1), open_session(2)] {

@@ -10,7 +10,7 @@ use paxos_kv::{
     Ask, Batch, Command, MAX_KEY, MAX_SESSIONS, Options, Outcome, Output, Query, Reply, Request, Service,
     client::{Client, Config, Error},
 };
-use paxos_messages::{Bytes, Timed, Timeouts, multi::Record};
+use paxos_messages::{Bytes, Timed, Timeouts, Tunable as _, Tuning, multi::Record};
 use paxos_multi::Replica;
 use paxos_node::{Carried, Config as NodeConfig, Connection, Identity, Key, Node, Store};
 use paxos_process::{NodeId, NodeSet};
@@ -76,7 +76,8 @@ impl Cluster {
             delay: Duration::ZERO,
         };
 
-        let node = Node::start(config, Service::new(replica, self.options), recovered, store, ()).unwrap();
+        let node =
+            Node::start(config, Service::new(replica, self.options).tuned(Tuning::NONE), recovered, store, ()).unwrap();
         self.nodes.insert(id, node);
     }
 

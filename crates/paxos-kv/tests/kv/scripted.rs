@@ -4,7 +4,7 @@
 //! decides which outputs the replica emits, and sees every request that the service makes to it. [`TestNode`] wraps a
 //! service that runs on this replica.
 
-use paxos_kv::{Ask, Batch, Command, Options, Output, Reply, Request, Service, State, Store};
+use paxos_kv::{Ask, Batch, Command, Options, Output, Reply, Request, Service, State, Store, Tunable, Tuning};
 use paxos_messages::{
     Ballot, Slot,
     multi::{self, Entry, Heartbeat, Timer},
@@ -82,7 +82,7 @@ impl TestNode {
 impl<S: State> TestNode<S> {
     /// Creates a node whose state is `S` instead of the key-value store.
     pub(crate) fn with_state(options: Options) -> Self {
-        Self { service: Service::of(ScriptedReplica, options), out: Effects::new() }
+        Self { service: Service::of(ScriptedReplica, options).tuned(Tuning::NONE), out: Effects::new() }
     }
 
     pub(crate) fn step(&mut self, event: EventOf<Service<ScriptedReplica, S>>) {
@@ -135,8 +135,8 @@ impl<S: State> TestNode<S> {
 }
 
 /// The mock has no tuning options.
-impl paxos_kv::Tunable for ScriptedReplica {
-    fn tuned(self, _: paxos_kv::Tuning) -> Self {
+impl Tunable for ScriptedReplica {
+    fn tuned(self, _: Tuning) -> Self {
         self
     }
 }

@@ -15,7 +15,8 @@ const INCARNATION: u64 = 7;
 #[test]
 fn a_service_and_its_replica_keep_every_tuning_option_after_disk_loss() {
     let quorums = Quorums::majority(NodeSet::first(3)).unwrap();
-    let service = Service::new(Replica::<Batch>::new(NodeId(1), quorums, Default::default()), Options::default());
+    let service = Service::new(Replica::<Batch>::new(NodeId(1), quorums, Default::default()), Options::default())
+        .tuned(Tuning::NONE);
     let untuned = service.without_memory(INCARNATION).unwrap();
 
     for option in Tuning::SHIPPED.names() {

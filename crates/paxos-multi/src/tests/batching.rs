@@ -38,7 +38,8 @@ fn observable_state(replica: &Replica<u64>, out: &Effects) -> impl PartialEq + c
 /// the same effects.
 #[test]
 fn batched_message_has_the_same_effect_as_its_parts() {
-    let initial = Replica::new(NodeId(1), majority(3), Options { window: WINDOW, ..Options::default() });
+    let initial =
+        Replica::new(NodeId(1), majority(3), Options { window: WINDOW, ..Options::default() }).tuned(Tuning::NONE);
     let mut batch_count = 0;
     let mut output_count = 0;
 

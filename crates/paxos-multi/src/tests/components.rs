@@ -20,7 +20,7 @@ const fn ballot(round: u64, node: u8) -> Ballot {
 }
 
 fn new_node() -> Replica<u64> {
-    Replica::new(THIS_NODE, majority(3), Options::default())
+    Replica::new(THIS_NODE, majority(3), Options::default()).tuned(Tuning::NONE)
 }
 
 fn step(node: &mut Replica<u64>, event: Event<u64>) -> Effects {
@@ -97,7 +97,8 @@ fn node_without_its_disk_sends_no_reply_that_counts() {
         Message::Recall { life: 1 },
         Message::Campaign,
     ];
-    let recovering = Replica::without_memory(THIS_NODE, majority(3), Options::default(), INCARNATION);
+    let recovering =
+        Replica::without_memory(THIS_NODE, majority(3), Options::default(), INCARNATION).tuned(Tuning::NONE);
 
     for (initial, has_disk) in [(new_node(), true), (recovering, false)] {
         for request in &requests {
@@ -142,7 +143,7 @@ fn recovering_acceptor_does_not_confirm_a_read() {
 
         // Give the leader the acceptor and the recovery state of a node that has lost its disk.
         if is_recovering {
-            let recovering = Replica::without_memory(node.id, node.quorums, node.options, 8);
+            let recovering = Replica::without_memory(node.id, node.quorums, node.options, 8).tuned(Tuning::NONE);
             node.acceptor = recovering.acceptor;
             node.recall = recovering.recall;
         }

@@ -54,9 +54,9 @@ fn invalid_messages() -> Vec<Message<u64>> {
 fn node_survives_invalid_messages_from_a_member() {
     let mut cluster = Cluster::led_by(majority(3), NodeId(1));
     cluster.request(NodeId(1), Request::Propose(1)).deliver_all();
-    let follower = Replica::new(NodeId(1), majority(3), OPTIONS);
+    let follower = Replica::new(NodeId(1), majority(3), OPTIONS).tuned(Tuning::NONE);
     // This node is never started, so its incarnation stays at 8 - 1 = 7, which matches the `Remind` messages.
-    let recovering = Replica::without_memory(NodeId(1), majority(3), OPTIONS, 8);
+    let recovering = Replica::without_memory(NodeId(1), majority(3), OPTIONS, 8).tuned(Tuning::NONE);
 
     let messages = invalid_messages();
     for initial in [follower, cluster.node(NodeId(1)).clone(), recovering] {

@@ -23,7 +23,8 @@ struct Node {
 
 impl Node {
     fn new(id: u8, has_leases: bool) -> Self {
-        let replica = Replica::new(NodeId(id), majority(3), Options { window: 1, ..Options::default() });
+        let replica =
+            Replica::new(NodeId(id), majority(3), Options { window: 1, ..Options::default() }).tuned(Tuning::NONE);
         Self { replica: replica.leased(has_leases).changeable(Commands::text()), out: Effects::new() }
     }
 
@@ -179,6 +180,7 @@ fn old_voter_campaigns_until_the_change_is_settled() {
 #[test]
 #[should_panic = "this log has a window of 1"]
 fn replica_panics_if_its_window_is_larger_than_the_logs() {
-    let replica = Replica::new(NodeId(1), majority(3), Options::default()).changeable(Commands::text());
+    let replica =
+        Replica::new(NodeId(1), majority(3), Options::default()).tuned(Tuning::NONE).changeable(Commands::text());
     Node { replica, out: Effects::new() }.receive_learn(0, "members 1: n1 n2");
 }

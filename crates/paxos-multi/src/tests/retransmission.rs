@@ -14,7 +14,7 @@ const FOLLOWER: NodeId = NodeId(3);
 /// A three-node cluster with receipts that has chosen one value.
 fn cluster_with_receipts(is_thrifty: bool) -> Cluster {
     let mut cluster = Cluster::with_replicas(majority(3), |id| {
-        Replica::new(id, majority(3), Options::default()).thrifty(is_thrifty).with_receipts(true)
+        Replica::new(id, majority(3), Options::default()).tuned(Tuning::NONE).thrifty(is_thrifty).with_receipts(true)
     });
     cluster.request(LEADER, Request::Campaign).deliver_all();
 

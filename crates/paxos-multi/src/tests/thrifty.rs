@@ -9,7 +9,9 @@ const LEADER: NodeId = NodeId(1);
 
 /// A cluster led by n1. One command has been chosen, so the leader knows which acceptors reply.
 fn thrifty_cluster(quorums: Quorums) -> Cluster {
-    let mut cluster = Cluster::with_replicas(quorums, |id| Replica::new(id, quorums, Options::default()).thrifty(true));
+    let mut cluster = Cluster::with_replicas(quorums, |id| {
+        Replica::new(id, quorums, Options::default()).tuned(Tuning::NONE).thrifty(true)
+    });
     for request in [Request::Campaign, Request::Propose(0)] {
         cluster.request(LEADER, request).deliver_all();
     }

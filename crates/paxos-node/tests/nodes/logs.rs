@@ -13,7 +13,7 @@ use std::{
 
 use paxos_codec::{Frames, decode_first};
 use paxos_messages::{
-    Timed, Timeouts,
+    Timed, Timeouts, Tunable as _, Tuning,
     multi::{Entry, Message, Output, Record, Request},
 };
 use paxos_multi::{Options, Replica};
@@ -35,9 +35,9 @@ fn start_node(layout: &ClusterLayout, timeouts: &Timeouts, id: u8, beginning: Be
     let data = NodeData::<Record<String>>::open(layout.data_directory(id), identity(id), beginning).unwrap();
     let options = Options { window: CONCURRENT_COMMANDS as u64, ..Options::default() };
     let replica = match data.is_lost() {
-        false => Replica::new(id, quorums, options),
+        false => Replica::new(id, quorums, options).tuned(Tuning::NONE),
         // A replica "without memory" doesn't vote until it has recovered from its peers.
-        true => Replica::without_memory(id, quorums, options, 1),
+        true => Replica::without_memory(id, quorums, options, 1).tuned(Tuning::NONE),
     };
 
     let timeouts = timeouts.clone();

@@ -9,7 +9,7 @@ use std::{
 };
 
 use paxos_messages::{
-    Slot, Timed, Timeouts,
+    Slot, Timed, Timeouts, Tunable as _, Tuning,
     multi::{Message, Output, Record, Request},
 };
 use paxos_multi::{Options, Replica};
@@ -118,7 +118,8 @@ fn count_early_votes(releases_votes_early: bool) -> usize {
     let members = NodeSet::first(3);
     let start_node = |id: NodeId| {
         let disk = SlowDisk { releases_votes_early, ..SlowDisk::default() };
-        let replica = MultiReplica::new(id, Quorums::majority(members).unwrap(), Options::default());
+        let replica =
+            MultiReplica::new(id, Quorums::majority(members).unwrap(), Options::default()).tuned(Tuning::NONE);
         let durations = Box::new(|timer| Timed::length(timer, &Timeouts::default()));
         let config = layout.config(id, durations, Matching::<MultiReplica>::new(|_, _| true));
         (Node::start(config, replica, Vec::new(), disk.clone(), disk.clone()).unwrap(), disk.state)

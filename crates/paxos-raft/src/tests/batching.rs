@@ -18,7 +18,7 @@ fn a_batch_is_equivalent_to_its_individual_entries() {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let mut random_below = |end: u64| rng.random_range(0..end);
         let [mut batched, mut unbatched] =
-            [(); 2].map(|()| Replica::<u64>::new(NodeId(2), majority(3), Options::default()));
+            [(); 2].map(|()| Replica::<u64>::new(NodeId(2), majority(3), Options::default()).tuned(Tuning::NONE));
 
         for _ in 0..8 {
             // Generate a batch. If the log has an entry before `end`, the position usually matches it.

@@ -8,7 +8,8 @@ use super::*;
 
 /// Creates a cluster with early replies, in which n1 leads and every node has its first entry.
 fn cluster_with_early_replies() -> World<Replica<u64>> {
-    let new_replica = |id| Replica::new(id, majority(3), Options::default()).with_early_answers(true);
+    let new_replica =
+        |id| Replica::new(id, majority(3), Options::default()).tuned(Tuning::NONE).with_early_answers(true);
     let mut world = World::new(Setting::new(majority(3)), new_replica);
     submit(&mut world, LEADER, Request::Campaign);
     world

@@ -92,7 +92,7 @@ fn the_leader_finds_the_common_prefix_of_two_logs() {
 fn an_up_to_date_candidate_wins_and_repairs_the_other_log() {
     for (candidate_terms, follower_terms) in log_pairs() {
         let replica_with_log = |id, terms: &[u64]| {
-            let mut replica = Replica::new(NodeId(id), majority(2), Options::default());
+            let mut replica = Replica::new(NodeId(id), majority(2), Options::default()).tuned(Tuning::NONE);
             replica.replay(Record::Term(Term(3)));
             for record in log_with_terms(terms).checkpoint() {
                 replica.replay(record);

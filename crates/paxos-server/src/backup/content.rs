@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use paxos_kv::Batch;
 use paxos_messages::{
-    Bytes, Slot,
+    Bytes, Slot, Tunable as _, Tuning,
     multi::{self, Entry, Incoming, PART, SnapshotPart},
 };
 use paxos_multi::Options;
@@ -124,7 +124,8 @@ pub(super) trait BackupRecord: Serialize + DeserializeOwned {
 
 impl BackupRecord for MultiRecord {
     fn replay_to_checkpoint(node: NodeId, log: Vec<Self>) -> Vec<Self> {
-        let mut replica = paxos_multi::Replica::new(node, single_node_quorums(node), Options::default());
+        let mut replica =
+            paxos_multi::Replica::new(node, single_node_quorums(node), Options::default()).tuned(Tuning::NONE);
         for record in log {
             // Leave out the members that are stored with a snapshot, because a backup doesn't keep them.
             replica.replay(match record {
@@ -161,7 +162,7 @@ impl BackupRecord for MultiRecord {
 
 impl BackupRecord for RaftRecord {
     fn replay_to_checkpoint(node: NodeId, log: Vec<Self>) -> Vec<Self> {
-        let mut replica = raft::Replica::new(node, single_node_quorums(node), Options::default());
+        let mut replica = raft::Replica::new(node, single_node_quorums(node), Options::default()).tuned(Tuning::NONE);
         for record in log {
             // Leave out the members that are stored with a snapshot, because a backup doesn't keep them.
             replica.replay(match record {

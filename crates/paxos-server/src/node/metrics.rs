@@ -257,7 +257,7 @@ mod tests {
         time::Instant,
     };
 
-    use paxos_kv::{Batch, Service};
+    use paxos_kv::{Batch, Service, Tunable as _, Tuning};
     use paxos_messages::multi::Record;
     use paxos_multi::{Options, Replica};
     use paxos_node::{Disk, Node};
@@ -328,7 +328,8 @@ mod tests {
         let quorums = Quorums::majority(NodeSet::only(id)).unwrap();
         let identity = crate::identity(Protocol::Multi.words(), id, "alone", &quorums);
         let config = test_config(identity, &[(id, any_port)].into(), Duration::from_millis(20));
-        let service = Service::new(Replica::new(id, quorums, Options::default()), paxos_kv::Options::default());
+        let service = Service::new(Replica::new(id, quorums, Options::default()), paxos_kv::Options::default())
+            .tuned(Tuning::NONE);
 
         let (release_disk, disk_released) = channel();
         let monitor = config.answers.monitor.clone();

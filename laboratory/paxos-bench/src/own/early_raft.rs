@@ -4,7 +4,10 @@
 //! pre-votes (§9.6), and a leader without a quorum steps down (§6.2).
 
 use paxos_kv::Batch;
-use paxos_messages::multi::{Output, Request, Timer};
+use paxos_messages::{
+    Tunable as _, Tuning,
+    multi::{Output, Request, Timer},
+};
 use paxos_process::{EffectsOf, Event, EventOf, NodeId, Outgoing, Process};
 use paxos_quorums::Quorums;
 use paxos_raft::{Message, Options, Record, Replica};
@@ -19,7 +22,7 @@ impl OwnLog for EarlyRaft {
     const CONFIRMS_READS: bool = true;
 
     fn new(id: NodeId, quorums: Quorums, _: Timing) -> Self {
-        Self(Replica::new(id, quorums, Options::default()))
+        Self(Replica::new(id, quorums, Options::default()).tuned(Tuning::NONE))
     }
 }
 

@@ -16,7 +16,7 @@ use paxos_bench::{
     report, scenario, validity,
 };
 use paxos_plot::Chart;
-use paxos_raft::{Message, Options, Record, Replica};
+use paxos_raft::{Message, Options, Record, Replica, Tunable as _, Tuning};
 use serde_json::Value;
 
 use crate::{FROM_DUE_TIME, PARTIAL_SCENARIO, scenario_points, set_options};
@@ -42,7 +42,7 @@ static INTERRUPTING_RAFT: Contender = Contender::own::<InterruptingRaft>("raft-2
 
 impl OwnLog for InterruptingRaft {
     fn new(id: NodeId, quorums: Quorums, _: Timing) -> Self {
-        Self { replica: Replica::new(id, quorums, Options::default()) }
+        Self { replica: Replica::new(id, quorums, Options::default()).tuned(Tuning::NONE) }
     }
 }
 

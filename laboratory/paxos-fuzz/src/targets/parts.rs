@@ -11,7 +11,7 @@
 use std::collections::BTreeMap;
 
 use paxos_messages::{
-    Bytes, Slot,
+    Bytes, Slot, Tunable as _, Tuning,
     multi::{Effects, Event, Message, Output, SnapshotPart},
 };
 use paxos_multi::{Options, Replica};
@@ -55,7 +55,7 @@ pub(super) fn fuzz(input: &[u8]) {
 
 fn new_replica() -> Replica<String> {
     let quorums = Quorums::majority(NodeSet::first(3)).expect("three nodes are a cluster");
-    Replica::new(NodeId(1), quorums, Options::default())
+    Replica::new(NodeId(1), quorums, Options::default()).tuned(Tuning::NONE)
 }
 
 /// Interprets every six bytes of `input` as a snapshot part: the snapshot's slot and total length, the part's offset

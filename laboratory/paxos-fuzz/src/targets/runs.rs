@@ -24,7 +24,7 @@
 use std::slice;
 
 use paxos_judge::{TraceVerdict, judge_trace};
-use paxos_sim::{Header, Script, Scriptable, World};
+use paxos_sim::{Header, Script, Scriptable, Tunable as _, Tuning, World};
 use paxos_text::json_value;
 use paxos_trace::{Recorder, Run, replay};
 use serde::{Serialize, de::DeserializeOwned};
@@ -38,7 +38,9 @@ fn basic_world(header: &Header) -> World<paxos_basic::Replica<String>> {
 
 /// Creates the simulated Multi-Paxos cluster that `header` describes, with the default options.
 fn multi_world(header: &Header) -> World<paxos_multi::Replica<String>> {
-    World::new(header.setting(), |id| paxos_multi::Replica::new(id, header.quorums, paxos_multi::Options::default()))
+    World::new(header.setting(), |id| {
+        paxos_multi::Replica::new(id, header.quorums, paxos_multi::Options::default()).tuned(Tuning::NONE)
+    })
 }
 
 /// Whether a run is small enough to replay. Large runs are skipped: they are slow, because up to 63 nodes exchange

@@ -8,7 +8,7 @@ use paxos_coordination::{
 };
 use paxos_kv::{Options, Output, Request::Campaign, Timer};
 use paxos_messages::{
-    Slot,
+    Slot, Tunable as _, Tuning,
     multi::{
         self, Entry,
         Message::{Accept, Fetch, Heartbeat, Prepare, Refused},
@@ -80,7 +80,7 @@ pub fn late_expiry<S: Hosted>() -> World<Changed<Member<S>, LeaseHolder>> {
     let setting = short_setting(majority(3));
     let options = Options { batch_commands: 1, ..Options::default() };
     let mut world = World::new(setting, |id| {
-        let replica = Replica::new(id, setting.quorums, paxos_multi::Options::default());
+        let replica = Replica::new(id, setting.quorums, paxos_multi::Options::default()).tuned(Tuning::NONE);
         Changed(Member::new(replica, options, true), LeaseHolder { has_renewed: false })
     });
 

@@ -5,7 +5,7 @@
 
 use paxos::epaxos::{Note, Replica, Request};
 use paxos_process::NodeId;
-use paxos_sim::{Bounds, Script, Setting, World};
+use paxos_sim::{Bounds, Script, Setting, Tunable as _, Tuning, World};
 
 use super::{Claim, Protocol, full_setting, majority, short_crash_setting, short_setting, with_one_crash};
 
@@ -98,7 +98,7 @@ pub fn epaxos() -> Vec<Claim> {
 /// count towards the bounds of the search that follows.
 pub(super) fn prepared_world(commands: &str, setting: Setting) -> World<Replica<Note>> {
     let script = Script::parse(&format!("protocol epaxos\nnodes {}\n{commands}", setting.quorums.members().len()));
-    let world = World::new(setting, |id| Replica::new(id, setting.quorums));
+    let world = World::new(setting, |id| Replica::new(id, setting.quorums).tuned(Tuning::NONE));
     script
         .and_then(|script| script.replay(world, &mut ()))
         .expect("the commands are possible")

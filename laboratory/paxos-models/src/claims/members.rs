@@ -8,7 +8,7 @@ use paxos::{
     multi::{Options, Replica},
 };
 use paxos_messages::{
-    Phase, Slot,
+    Phase, Slot, Tunable as _, Tuning,
     multi::{
         Effects, Event, Message,
         Request::{Campaign, Propose},
@@ -95,6 +95,7 @@ pub fn changeable(id: NodeId, initial_members: u8) -> Changed<Replica<char>, Dro
         _ => unreachable!("a replica proposes only to settle a change, and these logs are short"),
     };
 
-    let replica = Replica::new(id, majority(initial_members), Options { window: 1, ..Options::default() });
+    let replica =
+        Replica::new(id, majority(initial_members), Options { window: 1, ..Options::default() }).tuned(Tuning::NONE);
     Changed(replica.changeable(Commands::new(decode_change, encode_change)), DropHeartbeatReplies)
 }

@@ -19,7 +19,7 @@ use paxos_coordination::{
     decode, withdrawal,
 };
 use paxos_kv::{Ask, Output, Timer};
-use paxos_messages::Observed;
+use paxos_messages::{Observed, Tunable as _, Tuning};
 use paxos_multi::Replica;
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
@@ -65,7 +65,7 @@ pub fn coordination<S: Hosted, P>(
 ) -> Cluster<impl Fn(NodeId, Quorums) -> P, CoordinationLoad> {
     let keeps_history = false;
     coordination_of(nodes, move |id, quorums| {
-        wrap(Member::new(Replica::new(id, quorums, OPTIONS), STORE, keeps_history))
+        wrap(Member::new(Replica::new(id, quorums, OPTIONS).tuned(Tuning::NONE), STORE, keeps_history))
     })
 }
 

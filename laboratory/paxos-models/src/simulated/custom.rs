@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use paxos_kv::{Batch, Custom, NodePart, Service, StateMachine};
-use paxos_multi::Replica;
+use paxos_multi::{Replica, Tunable as _, Tuning};
 use paxos_process::NodeId;
 use paxos_quorums::Quorums;
 use paxos_workload::parts::own_cluster;
@@ -45,7 +45,7 @@ pub fn custom<M: Example>(nodes: u8) -> Cluster<impl Fn(NodeId, Quorums) -> Node
 pub fn custom_with_part<M: Example, P: NodePart<M>>(
     nodes: u8,
 ) -> Cluster<impl Fn(NodeId, Quorums) -> Node<M, P>, CustomLoad<M>> {
-    custom_of(nodes, |id, quorums| Service::of(Replica::new(id, quorums, OPTIONS), STORE))
+    custom_of(nodes, |id, quorums| Service::of(Replica::new(id, quorums, OPTIONS), STORE).tuned(Tuning::NONE))
 }
 
 /// Like [`custom`], but uses `make` to create each node, so that you can enable other options such as leases.

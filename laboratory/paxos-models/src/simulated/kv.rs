@@ -15,7 +15,7 @@ use std::{
 
 use paxos_judge::{Action, Call, End, Generator, Kind};
 use paxos_kv::{Ask, Failure, Log, Options, Outcome, Output, Reply, Request, Service};
-use paxos_messages::{Observed, Slot};
+use paxos_messages::{Observed, Slot, Tunable, Tuning};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
 use paxos_sim::{Happening, Invariant, World, timed::Load};
@@ -63,11 +63,11 @@ where
 }
 
 /// Returns a `make` function for [`kv`] that creates correct nodes. Each runs the store on a log that `make_log`
-/// creates with [`OPTIONS`].
-pub fn service<L: Log>(
+/// creates with [`OPTIONS`]. Both the store and the log get [`Tuning::NONE`].
+pub fn service<L: Log + Tunable>(
     make_log: fn(NodeId, Quorums, paxos_multi::Options) -> L,
 ) -> impl Fn(NodeId, Quorums, Options) -> Service<L> + Copy {
-    move |id, quorums, options| Service::new(make_log(id, quorums, OPTIONS), options)
+    move |id, quorums, options| Service::new(make_log(id, quorums, OPTIONS), options).tuned(Tuning::NONE)
 }
 
 /// The workload for a [`Kv`] cluster, which also checks the responses.

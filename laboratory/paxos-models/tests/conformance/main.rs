@@ -21,7 +21,7 @@ use std::{
 
 use paxos::small::{Changing, Commands, Reads};
 use paxos_kv::{Log, Service};
-use paxos_messages::{multi::Request, single::Record};
+use paxos_messages::{Tunable, Tuning, multi::Request, single::Record};
 use paxos_models::{
     changed::{Change, Changed},
     simulated::{self, Basic, Kv, Multi},
@@ -56,39 +56,39 @@ conformance!(basic, simulated::basic(3, BasicReplica::new), 0..scaled_seed_count
 conformance!(fast, simulated::fast(3, paxos_fast::Replica::<String>::new), 0..scaled_seed_count(60));
 conformance!(fast_of_five, simulated::fast(5, paxos_fast::Replica::<String>::new), 0..default_seed_count());
 
-conformance!(multi, simulated::multi(3, paxos_multi::Replica::<String>::new), 0..default_seed_count());
-conformance!(multi_of_five, simulated::multi(5, paxos_multi::Replica::<String>::new), 0..default_seed_count());
+conformance!(multi, simulated::multi(3, untuned_multi), 0..default_seed_count());
+conformance!(multi_of_five, simulated::multi(5, untuned_multi), 0..default_seed_count());
 conformance!(small, simulated::multi(3, small_replica), 0..default_seed_count());
 conformance!(small_with_layers, simulated::multi(3, small_replica_with_layers).spare(2), 0..default_seed_count());
 conformance!(thrifty, simulated::multi(3, thrifty_replica), 0..default_seed_count());
-conformance!(batching_multi, batching_cluster(paxos_multi::Replica::<String>::new), 0..default_seed_count());
-conformance!(batching_raft, batching_cluster(paxos_raft::Replica::<String>::new), 0..default_seed_count());
-conformance!(raft, simulated::multi(3, paxos_raft::Replica::<String>::new), 0..default_seed_count());
+conformance!(batching_multi, batching_cluster(untuned_multi), 0..default_seed_count());
+conformance!(batching_raft, batching_cluster(untuned_raft), 0..default_seed_count());
+conformance!(raft, simulated::multi(3, untuned_raft), 0..default_seed_count());
 
 conformance!(cas, simulated::cas(3, CasReplica::new), 0..default_seed_count());
-conformance!(epaxos, simulated::epaxos(3, EpaxosReplica::new), 0..default_seed_count());
+conformance!(epaxos, simulated::epaxos(3, untuned_epaxos), 0..default_seed_count());
 conformance!(kv_on_epaxos, store_on_epaxos(3), 0..default_seed_count());
 conformance!(
     epaxos_sending_once,
-    simulated::epaxos(5, |id, quorums| EpaxosReplica::new(id, quorums).sending_once(0)),
+    simulated::epaxos(5, |id, quorums| untuned_epaxos(id, quorums).sending_once(0)),
     0..default_seed_count()
 );
 conformance!(
     pipelined_kv_on_epaxos,
     simulated::kv(3, simulated::STORE, |id, quorums, _| {
-        paxos_registers::Egalitarian::new(id, quorums).retaining(8).pipelining(3, 1).sending_once(0)
+        paxos_registers::Egalitarian::new(id, quorums).tuned(Tuning::NONE).retaining(8).pipelining(3, 1).sending_once(0)
     }),
     0..default_seed_count()
 );
 
 conformance!(
     log_of_basic,
-    simulated::without_leader(simulated::multi(3, paxos_instances::OfBasic::<String>::new)),
+    simulated::without_leader(simulated::multi(3, untuned_log_of_basic)),
     0..default_seed_count()
 );
 conformance!(
     log_of_fast,
-    simulated::without_leader(simulated::multi(3, paxos_instances::OfFast::<String>::new).with(fast_quorums())),
+    simulated::without_leader(simulated::multi(3, untuned_log_of_fast).with(fast_quorums())),
     0..default_seed_count()
 );
 
@@ -96,6 +96,26 @@ conformance!(kv, store_on_log(paxos_multi::Replica::new), 0..default_seed_count(
 conformance!(kv_on_raft, store_on_log(paxos_raft::Replica::new), 0..default_seed_count());
 conformance!(kv_on_basic, store_on_log(paxos_instances::OfBasic::new), 0..default_seed_count());
 conformance!(kv_on_fast, store_on_log(paxos_instances::OfFast::new).with(fast_quorums()), 0..default_seed_count());
+
+fn untuned_multi(id: NodeId, quorums: Quorums, options: Options) -> paxos_multi::Replica<String> {
+    paxos_multi::Replica::new(id, quorums, options).tuned(Tuning::NONE)
+}
+
+fn untuned_raft(id: NodeId, quorums: Quorums, options: Options) -> paxos_raft::Replica<String> {
+    paxos_raft::Replica::new(id, quorums, options).tuned(Tuning::NONE)
+}
+
+fn untuned_log_of_basic(id: NodeId, quorums: Quorums, options: Options) -> paxos_instances::OfBasic<String> {
+    paxos_instances::OfBasic::new(id, quorums, options).tuned(Tuning::NONE)
+}
+
+fn untuned_log_of_fast(id: NodeId, quorums: Quorums, options: Options) -> paxos_instances::OfFast<String> {
+    paxos_instances::OfFast::new(id, quorums, options).tuned(Tuning::NONE)
+}
+
+fn untuned_epaxos(id: NodeId, quorums: Quorums) -> EpaxosReplica {
+    EpaxosReplica::new(id, quorums).tuned(Tuning::NONE)
+}
 
 fn small_replica(id: NodeId, quorums: Quorums, _: Options) -> paxos::small::Replica<String> {
     paxos::small::Replica::new(id, quorums)
@@ -107,8 +127,10 @@ fn small_replica_with_layers(id: NodeId, quorums: Quorums, options: Options) -> 
     Reads::new(Changing::new(small_replica(id, quorums, options), window, Commands::text()))
 }
 
-/// Returns a three-node cluster that runs the key-value store on the log that `make_log` creates.
-fn store_on_log<L: Log>(make_log: fn(NodeId, Quorums, Options) -> L) -> Kv<impl Fn(NodeId, Quorums) -> Service<L>> {
+/// Returns a three-node cluster that runs an untuned key-value store on the log that `make_log` creates.
+fn store_on_log<L: Log + Tunable>(
+    make_log: fn(NodeId, Quorums, Options) -> L,
+) -> Kv<impl Fn(NodeId, Quorums) -> Service<L>> {
     simulated::kv(3, simulated::STORE, simulated::service(make_log))
 }
 
@@ -129,7 +151,7 @@ fn store_on_epaxos_retaining(
     retained_commands: u64,
 ) -> Kv<impl Fn(NodeId, Quorums) -> paxos_registers::Egalitarian> {
     simulated::kv(nodes, simulated::STORE, move |id, quorums, _| {
-        paxos_registers::Egalitarian::new(id, quorums).remembering(3).retaining(retained_commands)
+        paxos_registers::Egalitarian::new(id, quorums).tuned(Tuning::NONE).remembering(3).retaining(retained_commands)
     })
 }
 
@@ -172,7 +194,7 @@ fn batching_cluster<P>(
 }
 
 fn thrifty_replica(id: NodeId, quorums: Quorums, options: Options) -> paxos_multi::Replica<String> {
-    paxos_multi::Replica::new(id, quorums, options).thrifty(true)
+    untuned_multi(id, quorums, options).thrifty(true)
 }
 
 // The store on registers gives the invariants nothing to check, so only its determinism is tested here. `sweeps.rs`

@@ -7,7 +7,7 @@ use paxos_acceptor::multi::Acceptor;
 use paxos_coordination::Member;
 use paxos_kv::Batch;
 use paxos_messages::{
-    Ballot, Slot,
+    Ballot, Slot, Tunable as _, Tuning,
     multi::{self, Effects, Entry, Message, Record, SnapshotPart},
 };
 use paxos_models::simulated::{self, OPTIONS};
@@ -21,8 +21,9 @@ use paxos_sim::{
 };
 
 use crate::{
-    BasicReplica, Bug, CasReplica, EpaxosReplica, cluster_with_bug, default_seed_count, fast_quorums, small_replica,
-    small_replica_with_layers, store_on_epaxos_retaining, store_on_log, store_on_registers,
+    BasicReplica, Bug, CasReplica, cluster_with_bug, default_seed_count, fast_quorums, small_replica,
+    small_replica_with_layers, store_on_epaxos_retaining, store_on_log, store_on_registers, untuned_epaxos,
+    untuned_log_of_basic, untuned_log_of_fast, untuned_multi, untuned_raft,
 };
 
 const THIS_NODE: NodeId = NodeId(1);
@@ -58,18 +59,16 @@ fn checkpoints_restore_single_decree_replicas() {
 
 #[test]
 fn checkpoints_restore_leaderless_replicas() {
-    check_restarts(&simulated::without_leader(simulated::multi(3, paxos_instances::OfBasic::<String>::new)));
-    check_restarts(&simulated::without_leader(
-        simulated::multi(3, paxos_instances::OfFast::<String>::new).with(fast_quorums()),
-    ));
+    check_restarts(&simulated::without_leader(simulated::multi(3, untuned_log_of_basic)));
+    check_restarts(&simulated::without_leader(simulated::multi(3, untuned_log_of_fast).with(fast_quorums())));
     check_restarts(&simulated::cas(3, CasReplica::new));
-    check_restarts(&simulated::epaxos(3, |id, quorums| EpaxosReplica::new(id, quorums).retaining(0)));
+    check_restarts(&simulated::epaxos(3, |id, quorums| untuned_epaxos(id, quorums).retaining(0)));
 }
 
 /// These runs include membership changes and lost disks.
 #[test]
 fn checkpoints_restore_multi_paxos_replicas() {
-    let replica = |id, quorums, options| paxos_multi::Replica::new(id, quorums, options).changeable(Commands::text());
+    let replica = |id, quorums, options| untuned_multi(id, quorums, options).changeable(Commands::text());
     for system in [simulated::multi(3, replica), simulated::multi(3, replica).spare(2)] {
         a_checkpoint_answers_like_the_log(&system, 0..default_seed_count(), has_gap);
     }
@@ -83,9 +82,8 @@ fn checkpoints_restore_paxos_small_replicas() {
 
 #[test]
 fn checkpoints_restore_raft_replicas() {
-    let replica = |id, quorums, options| {
-        paxos_raft::Replica::new(id, quorums, Options { retain: 0, ..options }).changeable(Commands::text())
-    };
+    let replica =
+        |id, quorums, options| untuned_raft(id, quorums, Options { retain: 0, ..options }).changeable(Commands::text());
     check_restarts(&simulated::multi(3, replica).spare(2));
 }
 
@@ -164,7 +162,7 @@ fn checkpoints_restore_each_role_in_isolation() {
         let fast_events = simulated_events(&simulated::fast(3, paxos_fast::Replica::<String>::new), seed);
         check_in_isolation(&paxos_fast::Proposer::new(THIS_NODE, fast_quorums()), &fast_events, 1);
 
-        let mut log_events = simulated_events(&simulated::multi(3, paxos_multi::Replica::<String>::new), seed);
+        let mut log_events = simulated_events(&simulated::multi(3, untuned_multi), seed);
         check_in_isolation(&Acceptor::new(), &log_events, 50);
         check_in_isolation(&paxos_learner::multi::Learner::new(majority(), OPTIONS.retain), &log_events, 50);
 
@@ -246,17 +244,17 @@ fn checkpoints_restore_a_node_that_has_received_part_of_a_snapshot() {
 
     let events: Vec<_> = parts().map(|part| receive(PEER, Message::<String>::Snapshot(part))).collect();
     check_in_isolation(&paxos_learner::multi::Learner::new(majority(), 0), &events, 1);
-    check_in_isolation(&paxos_multi::Replica::new(THIS_NODE, majority(), OPTIONS), &events, 1);
+    check_in_isolation(&paxos_multi::Replica::new(THIS_NODE, majority(), OPTIONS).tuned(Tuning::NONE), &events, 1);
 
     let events: Vec<_> = parts().map(|part| receive(PEER, paxos_instances::Message::Snapshot(part))).collect();
-    check_in_isolation(&paxos_instances::OfBasic::<String>::new(THIS_NODE, majority(), OPTIONS), &events, 1);
+    check_in_isolation(&untuned_log_of_basic(THIS_NODE, majority(), OPTIONS), &events, 1);
 
     let term = paxos_raft::Term(2);
     let last_term = paxos_raft::Term(1);
     let events: Vec<_> = parts()
         .map(|part| receive(PEER, paxos_raft::Message::InstallSnapshot { term, last: last_term, part }))
         .collect();
-    check_in_isolation(&paxos_raft::Replica::<String>::new(THIS_NODE, majority(), OPTIONS), &events, 1);
+    check_in_isolation(&untuned_raft(THIS_NODE, majority(), OPTIONS), &events, 1);
 }
 
 #[test]

@@ -6,7 +6,7 @@ use std::{collections::HashSet, num::NonZero};
 
 use paxos_check::{Checkable, Limits};
 use paxos_models::claims::{Claim, Protocol, named};
-use paxos_multi::Options;
+use paxos_multi::{Options, Tunable as _, Tuning};
 use paxos_process::NodeId;
 use paxos_quorums::Quorums;
 use paxos_sim::{Bounds, ChoiceOf, Commute, World};
@@ -100,8 +100,8 @@ fn skipped_choices_lead_to_no_new_states() {
 
     for name in single_decree_claims.into_iter().chain(log_claims) {
         let claim = named(name).expect("a claim");
-        let multi = |id, quorums| paxos_multi::Replica::new(id, quorums, Options::default());
-        let raft = |id, quorums| paxos_raft::Replica::new(id, quorums, Options::default());
+        let multi = |id, quorums| paxos_multi::Replica::new(id, quorums, Options::default()).tuned(Tuning::NONE);
+        let raft = |id, quorums| paxos_raft::Replica::new(id, quorums, Options::default()).tuned(Tuning::NONE);
         let states_per_depth = match &claim.protocol {
             Protocol::Basic(bounds) => naive_search(&claim, paxos_basic::Replica::new, bounds),
             Protocol::Multi(bounds) => naive_search(&claim, multi, bounds),

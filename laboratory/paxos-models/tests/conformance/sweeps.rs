@@ -12,8 +12,8 @@ use paxos_sim::{
 };
 
 use crate::{
-    CasReplica, EpaxosReplica, fast_quorums, is_full_run, scaled_seed_count, store_on_epaxos, store_on_log,
-    store_on_registers,
+    CasReplica, fast_quorums, is_full_run, scaled_seed_count, store_on_epaxos, store_on_log, store_on_registers,
+    untuned_epaxos, untuned_log_of_basic, untuned_log_of_fast, untuned_multi, untuned_raft,
 };
 
 /// The kinds of events that a sweep must produce. If some kind never occurs, the sweep doesn't test it.
@@ -61,7 +61,7 @@ fn basic_and_multi_paxos_are_safe_and_recover() {
     let basic = simulated::basic(3, paxos_basic::Replica::<String>::new);
     sweep(&basic, scaled_seed_count(300), ExpectedEvents::AllExcept(forbidden), |_| {});
 
-    let multi = simulated::multi(3, paxos_multi::Replica::<String>::new);
+    let multi = simulated::multi(3, untuned_multi);
     sweep(&multi, scaled_seed_count(400), ExpectedEvents::AllExcept(&[]), |_| {});
 }
 
@@ -80,10 +80,10 @@ fn sweep_leaderless_log(system: &impl System<Process: Observed<Decree = Entry<St
 
 #[test]
 fn leaderless_logs_are_safe_and_recover() {
-    let basic = simulated::multi(3, paxos_instances::OfBasic::<String>::new);
+    let basic = simulated::multi(3, untuned_log_of_basic);
     sweep_leaderless_log(&simulated::without_leader(basic), scaled_seed_count(150));
 
-    let fast = simulated::multi(3, paxos_instances::OfFast::<String>::new).with(fast_quorums());
+    let fast = simulated::multi(3, untuned_log_of_fast).with(fast_quorums());
     sweep_leaderless_log(&simulated::without_leader(fast), scaled_seed_count(150));
 }
 
@@ -175,7 +175,7 @@ fn the_store_on_registers_is_safe_and_recovers() {
 fn egalitarian_paxos_is_safe_and_recovers() {
     for (nodes, seed_count) in [(3, 120), (5, 80), (7, 24)] {
         let expected = ExpectedEvents::AtLeast(if nodes < 7 { LEADERLESS_EVENTS } else { &[] });
-        sweep(&simulated::epaxos(nodes, EpaxosReplica::new), scaled_seed_count(seed_count), expected, |run| {
+        sweep(&simulated::epaxos(nodes, untuned_epaxos), scaled_seed_count(seed_count), expected, |run| {
             assert_eq!(run.load.undecided(), 0);
         });
     }
@@ -208,8 +208,8 @@ fn check_script_replay<S: System<Process: Scriptable>>(system: &S) {
 fn a_script_reproduces_its_simulated_run() {
     check_script_replay(&simulated::basic(3, paxos_basic::Replica::<String>::new));
     check_script_replay(&simulated::fast(3, paxos_fast::Replica::<String>::new));
-    check_script_replay(&simulated::multi(3, paxos_multi::Replica::<String>::new));
-    check_script_replay(&simulated::multi(3, paxos_raft::Replica::<String>::new));
+    check_script_replay(&simulated::multi(3, untuned_multi));
+    check_script_replay(&simulated::multi(3, untuned_raft));
     check_script_replay(&simulated::cas(4, CasReplica::new));
     check_script_replay(&store_on_log(paxos_multi::Replica::new));
 }
@@ -231,7 +231,7 @@ fn a_history_with_many_unknown_writes_can_be_checked() {
 /// With the faults that `fault_seed` selects, about one seed in 2,000 produces such a run.
 #[test]
 fn an_election_with_many_pages_of_promises_finishes() {
-    let system = simulated::multi(3, paxos_multi::Replica::<String>::new);
+    let system = simulated::multi(3, untuned_multi);
     let fault_seed = 16_543;
     let run_seed = 5_288;
     let conditions = Conditions::swarm(fault_seed, NodeSet::first(3), &system.limits());

@@ -8,11 +8,11 @@ use paxos_sim::{
     timed::{System, simulate},
 };
 
-use crate::scaled_seed_count;
+use crate::{scaled_seed_count, untuned_multi};
 
 #[test]
 fn the_specification_allows_every_timed_run() {
-    let system = simulated::multi(3, paxos_multi::Replica::<String>::new);
+    let system = simulated::multi(3, untuned_multi);
     let mut trace = Trace::with_quorums(Vec::new(), &system.setting().quorums);
 
     for seed in 0..scaled_seed_count(200) {

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use paxos_epaxos::{Cell, CommandId, Content, Deps, Message, Note, Numbers, Output, Page, Record, Report, Request};
-use paxos_messages::Ballot;
+use paxos_messages::{Ballot, Tunable as _, Tuning};
 use paxos_process::{EffectsOf, Event, EventOf, NodeSet, Outgoing, Process};
 use paxos_quorums::Egalitarian;
 
@@ -140,7 +140,7 @@ impl WrongEpaxos {
     /// of the commands that accessed it), as selected by `keep`.
     fn restart_from_lossy_checkpoint(&mut self, keep: fn(&Numbers) -> Numbers) -> Vec<EventOf<Epaxos>> {
         let records = self.replica.checkpoint();
-        self.replica = Epaxos::new(self.replica.id(), self.quorums);
+        self.replica = Epaxos::new(self.replica.id(), self.quorums).tuned(Tuning::NONE);
 
         for mut record in records {
             if let Record::Page(page) = &mut record {

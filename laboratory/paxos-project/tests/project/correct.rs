@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use paxos_messages::{Tunable as _, Tuning};
 use paxos_project::{Ballot, Command, Event, Node, NodeId, NodeSet, Out, Slot, Stage};
 use paxos_small::{
     Effects, Message, Record, Replica,
@@ -279,7 +280,7 @@ impl Node for Raft {
 
     fn new(id: NodeId, nodes: NodeSet) -> Self {
         let quorums = Quorums::majority(nodes).unwrap();
-        Self { replica: paxos_raft::Replica::new(id, quorums, paxos_raft::Options::default()) }
+        Self { replica: paxos_raft::Replica::new(id, quorums, paxos_raft::Options::default()).tuned(Tuning::NONE) }
     }
 
     fn replay(&mut self, record: Self::Record) {

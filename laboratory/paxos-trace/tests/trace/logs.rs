@@ -3,7 +3,7 @@
 
 use std::fs;
 
-use paxos_multi::Replica;
+use paxos_multi::{Replica, Tunable as _, Tuning};
 use paxos_sim::{Header, Script, World, golden};
 use paxos_trace::{Recorder, Run, SpaceTime, replay};
 
@@ -13,11 +13,13 @@ const ELECT_N1: &str = "nodes 3\ndisk at-once\nloopback at-once\nrequest n1 camp
 const HEARTBEAT: &str = "fire n1 Heartbeat\nstabilize\n";
 
 fn multi_world(header: &Header) -> World<Replica<String>> {
-    World::new(header.setting(), |id| Replica::new(id, header.quorums, Default::default()))
+    World::new(header.setting(), |id| Replica::new(id, header.quorums, Default::default()).tuned(Tuning::NONE))
 }
 
 fn raft_world(header: &Header) -> World<paxos_raft::Replica<String>> {
-    World::new(header.setting(), |id| paxos_raft::Replica::new(id, header.quorums, Default::default()))
+    World::new(header.setting(), |id| {
+        paxos_raft::Replica::new(id, header.quorums, Default::default()).tuned(Tuning::NONE)
+    })
 }
 
 /// Elects n1, runs `commands` and draws the run. Returns the visible lines of each label in the diagram.

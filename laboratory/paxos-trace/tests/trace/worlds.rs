@@ -2,7 +2,7 @@
 //! *choices*: which message is delivered, which timer fires, which node crashes, and so on.
 
 use paxos_basic::Replica;
-use paxos_messages::{multi, single};
+use paxos_messages::{Tunable as _, Tuning, multi, single};
 use paxos_process::{NodeId, NodeSet};
 use paxos_sim::{Bounds, ChoiceOf, Disk, Header, Loopback, Random, Scriptable, World};
 use paxos_trace::{Recorder, Run, replay};
@@ -72,8 +72,11 @@ fn replaying_a_log_with_lost_disks_reproduces_its_choices() {
     let mut header = Header::new("multi", 3).unwrap();
     header.options.insert("window".to_owned(), 4);
     let options = paxos_multi::Options { window: 4, retain: 4 };
-    let new_world =
-        || World::new(header.setting(), |id| paxos_multi::Replica::<String>::new(id, header.quorums, options));
+    let new_world = || {
+        World::new(header.setting(), |id| {
+            paxos_multi::Replica::<String>::new(id, header.quorums, options).tuned(Tuning::NONE)
+        })
+    };
 
     let commands = (0..40).map(|number: u8| (NodeId(number % 3 + 1), multi::Request::Propose(format!("c{number}"))));
     let base_bounds = Bounds { ahead: 8, may_crash: NodeSet::first(3), ..Bounds::requests(commands.collect()) };

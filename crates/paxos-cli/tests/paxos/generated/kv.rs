@@ -5,6 +5,7 @@
 
 use paxos_kv::{Batch, Options, Service};
 use paxos_multi::Replica;
+use paxos_sim::{Tunable, Tuning};
 use paxos_sim::{Invariant, Script, World};
 
 /// The script of the run, with its events.
@@ -32,7 +33,7 @@ request n1 7 open 1
 fn the_run_has_the_same_events() {
     let script = Script::parse(SCRIPT).expect("it is a script");
     let (setting, quorums) = (script.header.setting(), script.header.quorums);
-    let world = World::new(setting, |id| -> Service<Replica<Batch>> { Service::new(Replica::new(id, quorums, paxos_multi::Options { window: 64, retain: 65536 }).with_equal_snapshots(true), Options { pipeline: 4, batch_bytes: 262144, batch_commands: 4096, queue_bytes: 8388608, compact_after: 8388608 }) });
+    let world = World::new(setting, |id| -> Service<Replica<Batch>> { Service::new(Replica::new(id, quorums, paxos_multi::Options { window: 64, retain: 65536 }).with_equal_snapshots(true), Options { pipeline: 4, batch_bytes: 262144, batch_commands: 4096, queue_bytes: 8388608, compact_after: 8388608 }).tuned(Tuning::NONE) });
     let replayed = script.replay_judged(world, &Invariant::ALL.map(|all| if all == Invariant::Validity { Invariant::Agreement } else { all }), &mut ()).expect("every command can be carried out");
     // The events include the violated invariants.
     assert_eq!(replayed.text, SCRIPT);

@@ -4,6 +4,7 @@
 #![cfg_attr(rustfmt, rustfmt_skip)]
 
 use paxos_multi::Replica;
+use paxos_sim::{Tunable, Tuning};
 use paxos_sim::{Invariant, Script, World};
 
 /// The script of the run, with its events.
@@ -19,7 +20,7 @@ fire n1 Election
 fn the_run_has_the_same_events() {
     let script = Script::parse(SCRIPT).expect("it is a script");
     let (setting, quorums) = (script.header.setting(), script.header.quorums);
-    let world = World::new(setting, |id| -> Replica<String> { Replica::new(id, quorums, paxos_multi::Options { window: 64, retain: 65536 }) });
+    let world = World::new(setting, |id| -> Replica<String> { Replica::new(id, quorums, paxos_multi::Options { window: 64, retain: 65536 }).tuned(Tuning::NONE) });
     let replayed = script.replay_judged(world, &Invariant::ALL, &mut ()).expect("every command can be carried out");
     // The events include the violated invariants.
     assert_eq!(replayed.text, SCRIPT);

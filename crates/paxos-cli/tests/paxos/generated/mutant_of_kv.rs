@@ -5,6 +5,7 @@
 
 use paxos_kv::Options;
 use paxos_mutants::{Mutant, WrongService};
+use paxos_sim::{Tunable, Tuning};
 use paxos_sim::{Invariant, Script, World};
 
 /// The script of the run, with its events.
@@ -21,7 +22,7 @@ fire n1 Election
 fn the_run_has_the_same_events() {
     let script = Script::parse(SCRIPT).expect("it is a script");
     let (setting, quorums) = (script.header.setting(), script.header.quorums);
-    let world = World::new(setting, |id| -> WrongService { WrongService::new(Some(Mutant::S1), id, quorums, Options { pipeline: 2, batch_commands: 1, compact_after: 60, ..Options::default() }) });
+    let world = World::new(setting, |id| -> WrongService { WrongService::new(Some(Mutant::S1), id, quorums, Options { pipeline: 2, batch_commands: 1, compact_after: 60, ..Options::default() }).tuned(Tuning::NONE) });
     let replayed = script.replay_judged(world, &Invariant::ALL, &mut ()).expect("every command can be carried out");
     // The events include the violated invariants.
     assert_eq!(replayed.text, SCRIPT);

@@ -4,6 +4,7 @@
 #![cfg_attr(rustfmt, rustfmt_skip)]
 
 use paxos_mutants::{Mutant, WrongLog};
+use paxos_sim::{Tunable, Tuning};
 use paxos_sim::{Invariant, Script, World};
 
 /// The script of the run, with its events.
@@ -20,7 +21,7 @@ fire n1 Election
 fn the_run_has_the_same_events() {
     let script = Script::parse(SCRIPT).expect("it is a script");
     let (setting, quorums) = (script.header.setting(), script.header.quorums);
-    let world = World::new(setting, |id| -> WrongLog<String> { WrongLog::new(Some(Mutant::L4), id, quorums) });
+    let world = World::new(setting, |id| -> WrongLog<String> { WrongLog::new(Some(Mutant::L4), id, quorums).tuned(Tuning::NONE) });
     let replayed = script.replay_judged(world, &Invariant::ALL, &mut ()).expect("every command can be carried out");
     // The events include the violated invariants.
     assert_eq!(replayed.text, SCRIPT);
