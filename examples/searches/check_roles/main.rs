@@ -11,15 +11,15 @@ mod run;
 mod scenarios;
 mod schedules;
 
-use std::{env, error::Error, process::ExitCode};
+use std::{env, error::Error, iter, process::ExitCode};
 
 use paxos_check::{Checkable, Limits, SearchError, Verdict, explore};
-use paxos_messages::Timed;
-use paxos_process::NodeId;
+use paxos_messages::{Timed, Tunable as _, Tuning};
+use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
 use paxos_sim::{Script, Scriptable, World, panics, write_path};
 
-use run::{Failure, Run};
+use run::{Failure, NewReplica, Run};
 use scenarios::Scenario;
 use schedules::Schedule;
 
@@ -31,16 +31,21 @@ fn main() -> ExitCode {
 
     let arguments: Vec<_> = env::args_os().skip(1).map(|argument| argument.to_string_lossy().to_lowercase()).collect();
     let result = match arguments.join(" ").as_str() {
-        "basic" => check_protocol(
-            "basic",
-            scenarios::SINGLE_DECREE,
-            schedules::SINGLE_DECREE,
-            paxos_basic::Replica::<char>::new,
+        "basic" => {
+            check_protocol("basic", scenarios::SINGLE_DECREE, schedules::SINGLE_DECREE, None, |id, quorums, _| {
+                paxos_basic::Replica::<char>::new(id, quorums)
+            })
+        }
+        "multi" => check_protocol(
+            "multi",
+            scenarios::LOG,
+            schedules::LOG,
+            Some(shipped_multi_tuning()),
+            |id, quorums, tuning| {
+                paxos_multi::Replica::<char>::new(id, quorums, paxos_multi::Options::default()).tuned(tuning)
+            },
         ),
-        "multi" => check_protocol("multi", scenarios::LOG, schedules::LOG, |id, quorums| {
-            paxos_multi::Replica::<char>::new(id, quorums, paxos_multi::Options::default())
-        }),
-        "small" => check_protocol("small", scenarios::LOG, schedules::LOG, |id, quorums| {
+        "small" => check_protocol("small", scenarios::LOG, schedules::LOG, None, |id, quorums, _| {
             paxos_small::Reads::new(paxos_small::Replica::<char>::new(id, quorums))
         }),
         text if text.ends_with("-h") || text.ends_with("help") => {
@@ -59,12 +64,22 @@ fn main() -> ExitCode {
     })
 }
 
+/// Returns the options of [`Tuning::SHIPPED`] that apply to Multi-Paxos. `cargo paxos run` would reject the others.
+fn shipped_multi_tuning() -> Tuning {
+    let quorums = Quorums::majority(NodeSet::first(1)).expect("one node has a majority");
+    paxos_multi::Replica::<char>::shipped(NodeId(1), quorums).tuning()
+}
+
 /// Searches the scenarios and then runs the schedules, until one fails. Prints the verdict.
+///
+/// The replicas have no tuning options, which keeps the searches small. If the protocol has a `shipped_tuning`, the
+/// schedules then run again with it, because real nodes take different paths through the roles.
 fn check_protocol<P: Checkable + Scriptable<Timer: Timed>>(
     protocol: &str,
     scenarios: &[Scenario],
     schedules: &[Schedule],
-    new_replica: fn(NodeId, Quorums) -> P,
+    shipped_tuning: Option<Tuning>,
+    new_replica: NewReplica<P>,
 ) -> Result<ExitCode, Box<dyn Error>> {
     let mut searched = String::new();
     for (number, scenario) in (1..).zip(scenarios) {
@@ -75,12 +90,21 @@ fn check_protocol<P: Checkable + Scriptable<Timer: Timed>>(
         }
     }
 
+    for tuning in iter::once(Tuning::NONE).chain(shipped_tuning) {
+        for schedule in schedules {
+            let run = Run::new(&schedule.header(protocol, tuning), new_replica)?;
+            if let Some(failure) = progress::check(run, schedule)? {
+                return failure.print(protocol, new_replica);
+            }
+        }
+    }
+
     let mut scheduled = String::new();
     for schedule in schedules {
-        if let Some(failure) = progress::check(Run::new(&schedule.header(protocol), new_replica)?, schedule)? {
-            return failure.print(protocol, new_replica);
-        }
         scheduled += &format!("  {} nodes: {}\n", schedule.nodes, schedule.description);
+    }
+    if shipped_tuning.is_some() {
+        scheduled += TUNING_NOTE;
     }
 
     println!("holds: no invariant is violated in these runs\n{searched}{SEARCH_NOTES}\n");
@@ -140,6 +164,9 @@ note: each search adds only a few fixed requests, and at most one timeout, one c
 note: messages can be lost or reordered, but requests are in order and a node receives its own messages immediately
 note: not covered: `learn` requests, other quorums, compaction, batching, lost disks and membership changes";
 
+const TUNING_NOTE: &str =
+    "note: each schedule runs both with and without the tuning options of real nodes, but the searches run without\n";
+
 const LIMITS: &str = "\
 note: these are a few fixed schedules, not a proof of liveness
 help: to check more, edit the lists in examples/searches/check_roles, or see `cargo paxos check --help`";
@@ -153,7 +180,7 @@ Usage:
   cargo check-roles small    paxos-small, the single-file Multi-Paxos
 
 It first searches for a run that is unsafe. It then runs a few fixed schedules in which the faults end, and every
-running node must learn the result.
+running node must learn the result. For multi, the schedules run again with the tuning options of real nodes.
 
 A failing run goes to stdout as a script, which `cargo paxos run` can replay. Its diagram and explanation go to stderr.
 

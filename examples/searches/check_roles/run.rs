@@ -7,9 +7,13 @@ use std::{
     process::ExitCode,
 };
 
+use paxos_messages::Tuning;
 use paxos_process::NodeId;
 use paxos_quorums::Quorums;
-use paxos_sim::{Diagram, Invariant, Script, ScriptError, Scriptable, Watch, World, panics};
+use paxos_sim::{Diagram, Header, Invariant, Script, ScriptError, Scriptable, Watch, World, panics};
+
+/// Creates a node's replica, with the given tuning if its protocol has one.
+pub(crate) type NewReplica<P> = fn(NodeId, Quorums, Tuning) -> P;
 
 /// A simulated cluster, and the script that leads to its current state.
 pub(crate) struct Run<P: Scriptable> {
@@ -22,10 +26,10 @@ pub(crate) struct Run<P: Scriptable> {
 
 impl<P: Scriptable> Run<P> {
     /// Starts the cluster that the script lines in `header` describe.
-    pub(crate) fn new(header: &str, new_replica: fn(NodeId, Quorums) -> P) -> Result<Self, Box<dyn Error>> {
-        let setting = Script::parse(header)?.header.setting();
+    pub(crate) fn new(header: &str, new_replica: NewReplica<P>) -> Result<Self, Box<dyn Error>> {
+        let parsed_header = Script::parse(header)?.header;
         // No run leads to a panic that happens while the nodes start, so there is only its message to show.
-        let world = panics::catch(|| World::new(setting, |id| new_replica(id, setting.quorums)))
+        let world = panics::catch(|| new_world(&parsed_header, new_replica))
             .map_err(|message| format!("a node panicked while starting: {message}"))?;
         Ok(Self { world, script: header.to_owned(), has_failed: false, header: header.to_owned() })
     }
@@ -70,11 +74,11 @@ impl Failure {
     pub(crate) fn print<P: Scriptable>(
         &self,
         protocol: &str,
-        new_replica: fn(NodeId, Quorums) -> P,
+        new_replica: NewReplica<P>,
     ) -> Result<ExitCode, Box<dyn Error>> {
         let script = Script::parse(&self.script)?;
         let setting = script.header.setting();
-        let world = World::new(setting, |id| new_replica(id, setting.quorums));
+        let world = new_world(&script.header, new_replica);
 
         let coloured = io::stderr().is_terminal() && env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
         let mut diagram = Diagram::new(setting.quorums.members(), coloured);
@@ -112,4 +116,12 @@ impl Failure {
         }
         Ok(ExitCode::FAILURE)
     }
+}
+
+/// Creates the cluster that `header` describes. As in `cargo paxos run`, its replicas have only the tuning options that
+/// the header lists.
+fn new_world<P: Scriptable>(header: &Header, new_replica: NewReplica<P>) -> World<P> {
+    let option_names: Vec<_> = header.options.keys().map(String::as_str).collect();
+    let tuning = Tuning::named(&option_names);
+    World::new(header.setting(), |id| new_replica(id, header.quorums, tuning))
 }

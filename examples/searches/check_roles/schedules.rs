@@ -4,6 +4,8 @@
 //! A schedule lists only the requests and the faults. `progress.rs` then repairs all links and lets the timers fire.
 //! Nodes that are still down stay down.
 
+use paxos_messages::Tuning;
+
 /// Requests and faults, after which every running node must learn the result.
 pub(crate) struct Schedule {
     pub(crate) description: &'static str,
@@ -24,9 +26,10 @@ pub(crate) enum Goal {
 }
 
 impl Schedule {
-    /// Returns the header of the schedule's script.
-    pub(crate) fn header(&self, protocol: &str) -> String {
-        format!("protocol {protocol}\nnodes {}\ndisk at-once\nloopback at-once\n\n", self.nodes)
+    /// Returns the header of the schedule's script, for replicas with this `tuning`.
+    pub(crate) fn header(&self, protocol: &str, tuning: Tuning) -> String {
+        let options = tuning.names().map(|name| format!("option {name} 1\n")).collect::<Vec<_>>().concat();
+        format!("protocol {protocol}\nnodes {}\ndisk at-once\nloopback at-once\n{options}\n", self.nodes)
     }
 }
 

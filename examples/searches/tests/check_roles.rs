@@ -80,6 +80,9 @@ const EDITS: &[[&str; 5]] = &[
         "a leader restarts with a hole in its log"],
     ["multi", "paxos-proposer/src/multi.rs", "if self.opened < Some(promised) && self.leads().is_some() {", "if false {",
         "a follower has promised a higher ballot"],
+    // Only a replica with the tuning of a real node runs this code.
+    ["multi", "paxos-learner/src/multi/selective.rs", "self.requests.retry_all();\n        self.send_requests(out);", "",
+        "stalled: n3 is still waiting"],
     // The vote is stored and replayed, but no longer counts as a promise after a restart.
     ["basic", "paxos-acceptor/src/single.rs",
         "self.promised = Some(vote.ballot);\n                self.accepted = Some(vote);", "self.accepted = Some(vote);",
