@@ -18,14 +18,14 @@ use paxos_messages::{
     Slot,
     multi::{Request, Timer},
 };
-use paxos_multi::{Options, Replica, Tunable, Tuning};
+use paxos_multi::{Options, Replica};
 
 /// After a snapshot, a node keeps this many of the older slots for members that have not learned them.
 const RETAINED_SLOTS: u64 = 0;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let options = Options { retain: RETAINED_SLOTS, ..Options::default() };
-    let mut cluster = Cluster::new(|id, quorums| Replica::new(id, quorums, options).tuned(Tuning::SHIPPED))?;
+    let mut cluster = Cluster::new(|id, quorums| Replica::new(id, quorums, options))?;
 
     println!("n1 is elected. n3 is then cut off, and three commands are chosen without it.");
     cluster.fire(1, Timer::Election).settle();

@@ -7,7 +7,7 @@ use std::{
 
 use examples::Network;
 use paxos_multi::{
-    Options, Tunable, Tuning,
+    Options,
     members::{Change, Changeable, Commands, Goal, Objection},
     messages::{
         Ballot, Slot, Vote,
@@ -42,12 +42,12 @@ const OPTIONS: Options = Options { window: 8, retain: 0 };
 
 fn multi_paxos_replica(id: NodeId) -> paxos_multi::Replica<Command> {
     let initial_quorums = Quorums::majority(NodeSet::first(3)).unwrap();
-    paxos_multi::Replica::new(id, initial_quorums, OPTIONS).tuned(Tuning::SHIPPED).changeable(MEMBERSHIP_COMMANDS)
+    paxos_multi::Replica::new(id, initial_quorums, OPTIONS).changeable(MEMBERSHIP_COMMANDS)
 }
 
 fn raft_replica(id: NodeId) -> paxos_raft::Replica<Command> {
     let initial_quorums = Quorums::majority(NodeSet::first(3)).unwrap();
-    paxos_raft::Replica::new(id, initial_quorums, OPTIONS).tuned(Tuning::SHIPPED).changeable(MEMBERSHIP_COMMANDS)
+    paxos_raft::Replica::new(id, initial_quorums, OPTIONS).changeable(MEMBERSHIP_COMMANDS)
 }
 
 #[test]

@@ -26,8 +26,7 @@
 //! [`Process`](paxos_process::Process), a state machine that leaves all I/O to its *driver*. The driver must write the
 //! `records` to disk and sync them (`fsync`) before it sends the messages in `sends_after_sync`.
 //!
-//! After a restart, create a new replica and call `replay` for each record on disk. On a real network, call
-//! [`tuned(Tuning::SHIPPED)`](Tunable::tuned). Without it, a few lost messages can stall a node for seconds.
+//! After a restart, create a new replica and call `replay` for each record on disk.
 //!
 //! # Files
 //!

@@ -15,7 +15,7 @@ mod suspicion;
 
 use alloc::{collections::BTreeMap, vec::Vec};
 
-use paxos_messages::{CommandId, Vote, single};
+use paxos_messages::{CommandId, Tunable, Tuning, Vote, single};
 use paxos_process::{BulkId, MissingPast, NodeId, NodeSet, Past, Process, Wait};
 use paxos_quorums::{Egalitarian, Quorums};
 
@@ -63,8 +63,17 @@ impl<C: Command> Replica<C> {
     ///
     /// `id` must be a member of `quorums`. The members ignore any other node, so it executes nothing and keeps
     /// retransmitting its own commands, which are never committed.
+    ///
+    /// The replica has the optimisations in [`Tuning::SHIPPED`], to which later versions may add. A script, a recorded
+    /// run or a model checker search needs behaviour that never changes, so give it a fixed tuning with
+    /// [`tuned`](Tunable::tuned), such as [`Tuning::NONE`].
     #[must_use]
     pub fn new(id: NodeId, quorums: Quorums) -> Self {
+        Self::untuned(id, quorums).tuned(Tuning::SHIPPED)
+    }
+
+    /// Creates a node with every tuning option off.
+    pub(crate) fn untuned(id: NodeId, quorums: Quorums) -> Self {
         Self {
             id,
             quorums: Egalitarian::of(&quorums),

@@ -329,3 +329,12 @@ fn valid_requests_round_trip_and_invalid_ones_are_rejected() {
         assert!(text.parse::<Request<Note>>().is_err(), "{text}");
     }
 }
+
+#[test]
+fn a_new_replica_has_the_shipped_tuning_until_it_is_turned_off() {
+    let quorums = Quorums::majority(NodeSet::first(3)).unwrap();
+    let replica = Replica::<Note>::new(NodeId(1), quorums);
+
+    assert_eq!(replica, replica.clone().tuned(Tuning::SHIPPED));
+    assert_eq!(replica.tuned(Tuning::NONE), Replica::untuned(NodeId(1), quorums));
+}

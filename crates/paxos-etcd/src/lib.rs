@@ -25,7 +25,7 @@ use tempfile as _;
 use std::process::ExitCode;
 
 use paxos_coordination::Member;
-use paxos_multi::{Replica, Tunable, Tuning};
+use paxos_multi::Replica;
 use paxos_server::{ending, etcd::Commands, tools::command_line};
 
 mod allocator;
@@ -70,10 +70,8 @@ pub fn run(command: Commands) -> anyhow::Result<ExitCode> {
             allocator::set_purge_delay(allocator::STARTUP_PURGE_DELAY_MS);
             node.run_with(
                 |id, quorums, options, keeps_history, progress_interval| -> Member {
-                    let replica = Replica::new(id, quorums, options.log)
-                        .thrifty(options.thrifty)
-                        .leased(options.leases)
-                        .tuned(Tuning::SHIPPED);
+                    let replica =
+                        Replica::new(id, quorums, options.log).thrifty(options.thrifty).leased(options.leases);
                     Member::new(replica, options.store, keeps_history).reporting_every(progress_interval)
                 },
                 server::start,

@@ -203,3 +203,9 @@ fn messages_from_non_members_or_for_invalid_slots_are_ignored() {
 
     assert_eq!(replica, before);
 }
+
+#[test]
+fn a_new_replica_has_the_shipped_tuning() {
+    let replica = OfBasic::<char>::new(OWN_ID, quorums(), Options::default());
+    assert_eq!(replica, replica.clone().tuned(Tuning::SHIPPED));
+}

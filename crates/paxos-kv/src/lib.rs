@@ -9,9 +9,8 @@
 //! For a complete store node, either standalone or embedded in your program, use `paxos-server`.
 //!
 //! - [`Service`] is one node of the store. It is a [`Process`](paxos_process::Process), a protocol state machine
-//!   without I/O, that wraps a log replica such as `paxos_multi::Replica`. On a real network, call
-//!   [`tuned(Tuning::SHIPPED)`](Tunable::tuned) on the service. Its snapshots are byte-for-byte identical on all nodes,
-//!   so also call `with_equal_snapshots(true)` on the replica.
+//!   without I/O, that wraps a log replica such as `paxos_multi::Replica`. Its snapshots are byte-for-byte identical on
+//!   all nodes, so call `with_equal_snapshots(true)` on the replica.
 //! - The `client` module, behind the feature of the same name, sends commands to these nodes over the network.
 //! - The `history` module, behind the feature of the same name, converts the operations in a client history for the
 //!   linearizability checker, `paxos-judge`.

@@ -102,6 +102,9 @@ impl<R: Log> Service<R> {
     /// Creates an empty node of the key-value store. After a restart, replay the node's records before using it. The
     /// replica then redelivers all the chosen values that it knows.
     ///
+    /// The service has the optimisations in [`Tuning::SHIPPED`], and `replica` keeps the tuning that it already has. To
+    /// change both, call [`tuned`](crate::Tunable::tuned) on the service.
+    ///
     /// # Panics
     ///
     /// If `pipeline` or `batch_commands` is 0, because nothing could ever be proposed.
@@ -145,7 +148,7 @@ impl<R: Log, S: State> Service<R, S> {
             survey: None,
             after_slot: None,
             options,
-            tuning: UnhashedTuning(Tuning::NONE),
+            tuning: UnhashedTuning(Tuning::SHIPPED),
         }
     }
 

@@ -337,12 +337,12 @@ pub enum Request<V> {
     Campaign,
     /// Transfer leadership to this voter. Only a leader handles this request, and there is no output in response.
     ///
-    /// A replica created with `shipped`, as in a real cluster, keeps serving until the other node has caught up, and
-    /// abandons the request within two election timeouts, so retry it until you see [`Output::Follows`]. Without
+    /// By default, the leader keeps serving until the other node has caught up, and abandons the request within two
+    /// election timeouts, so retry it until you see [`Output::Follows`]. Without
     /// [`catch_up_first`](crate::Tuning::catch_up_first), clients have to wait while the other node catches up. In that
     /// case, choose a node that is not far behind and don't retry the request.
     ///
-    /// After a failed transfer, a `shipped` replica ignores requests for the same node until it has been leader for
+    /// After a failed transfer, the leader by default ignores requests for the same node until it has been leader for
     /// another 16 election timeouts or has followed that node: see [`backs_off`](crate::Tuning::backs_off).
     Transfer(NodeId),
 }

@@ -2,9 +2,10 @@
 
 /// Optional optimisations that change when a process sends its messages. None of them affects what is chosen.
 ///
-/// A recorded run must remain replayable in later versions. Each optimisation is therefore an option that a replica's
-/// `new` leaves disabled and that is listed in the header of a recording that uses it. A process uses only the options
-/// that apply to it, and the nodes of a cluster don't have to agree on them.
+/// A new replica or service starts with [`SHIPPED`](Self::SHIPPED). A recorded run must remain replayable in later
+/// versions, so each optimisation is an option that is listed in the header of a recording that uses it, and the replay
+/// passes exactly those options to [`tuned`](Tunable::tuned). A process uses only the options that apply to it, and the
+/// nodes of a cluster don't have to agree on them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub struct Tuning {
@@ -42,7 +43,8 @@ pub struct Tuning {
 }
 
 impl Tuning {
-    /// All optimisations disabled, as they are in a replica created with `new`. This value will never change.
+    /// All optimisations disabled. This value will never change, so use it for scripts, recorded runs and model checker
+    /// searches. On a real network, it makes recovery from lost messages much slower.
     pub const NONE: Self = Self {
         receipts: false,
         early_answers: false,
@@ -56,7 +58,8 @@ impl Tuning {
         tolerates_delays: false,
     };
 
-    /// The optimisations that a real node enables. Later versions may add more.
+    /// The optimisations that a real node enables, and that the constructors enable by default. Later versions may
+    /// add more.
     pub const SHIPPED: Self = Self {
         receipts: true,
         early_answers: true,

@@ -27,7 +27,7 @@
 //! driver, follow the contract of [`Process`](paxos_process::Process).
 //!
 //! A node that has lost its disk must not start as if it were new. Create it with [`Replica::without_memory`], which
-//! follows the procedure described in [`Recovery`], and then call [`tuned`](Tunable::tuned) on it.
+//! follows the procedure described in [`Recovery`].
 //!
 //! # Files
 //!

@@ -16,7 +16,7 @@ use paxos_acceptor::multi::Acceptor;
 use paxos_leader::{Detector, Handover, Reads, step_together};
 use paxos_learner::multi::Learner;
 use paxos_messages::{
-    Ballot, Slot,
+    Ballot, Slot, Tunable, Tuning,
     multi::{Effects, Event, Message, Output, Record, Request, Timer},
 };
 use paxos_process::{Awaited, BulkId, NodeId, NodeSet, Past, Process, Value, Wait};
@@ -82,15 +82,20 @@ impl<V: Value> Replica<V> {
     /// Creates a node in the cluster that `quorums` describes. Call this both at the node's first start and after each
     /// restart. After a restart, replay the node's records before using it.
     ///
-    /// On a real network, use [`shipped`](Self::shipped) instead, because the replica created here retransmits large
-    /// commands and its reads take longer. In return, later versions won't tune its timing, which makes it the right
-    /// choice for scripts, recorded runs and small model checker searches.
+    /// The replica has the optimisations in [`Tuning::SHIPPED`], to which later versions may add. A script, a recorded
+    /// run or a model checker search needs behaviour that never changes, so give it a fixed tuning with
+    /// [`tuned`](Tunable::tuned), such as [`Tuning::NONE`].
     ///
     /// An `id` outside the members doesn't make a client. The members ignore such a node, so it learns nothing, keeps
     /// sending `Probe` and refuses every command with `NotLeader`. To add a node to a running cluster, see
     /// [`changeable`](Self::changeable).
     #[must_use]
-    pub const fn new(id: NodeId, quorums: Quorums, options: Options) -> Self {
+    pub fn new(id: NodeId, quorums: Quorums, options: Options) -> Self {
+        Self::untuned(id, quorums, options).tuned(Tuning::SHIPPED)
+    }
+
+    /// Creates a node with every tuning option off.
+    pub(crate) const fn untuned(id: NodeId, quorums: Quorums, options: Options) -> Self {
         Self {
             id,
             quorums,

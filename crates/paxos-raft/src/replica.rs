@@ -15,7 +15,7 @@ use alloc::vec::Vec;
 
 use paxos_leader::{Detector, Handover, Reads, Receipts, step_together};
 use paxos_messages::{
-    Ballot, Slot,
+    Ballot, Slot, Tunable, Tuning,
     multi::{Output, Request, Timer},
 };
 use paxos_process::{Awaited, BulkId, NodeId, NodeSet, Past, Process, Value, Wait};
@@ -86,9 +86,9 @@ impl<V: Value> Replica<V> {
     /// Creates a node in the cluster that `quorums` describes. After a restart, replay the node's records before using
     /// it.
     ///
-    /// On a real network, use [`shipped`](Self::shipped) instead, because the replica created here retransmits large
-    /// commands and its reads take longer. In return, later versions won't tune its timing, which makes it the right
-    /// choice for scripts, recorded runs and small searches.
+    /// The replica has the optimisations in [`Tuning::SHIPPED`], to which later versions may add. A script, a recorded
+    /// run or a model checker search needs behaviour that never changes, so give it a fixed tuning with
+    /// [`tuned`](Tunable::tuned), such as [`Tuning::NONE`].
     ///
     /// An entry is committed once a phase 2 quorum has stored it. To be elected, a candidate needs votes from a phase 1
     /// quorum, and the remaining nodes must not form a phase 1 quorum. Otherwise one term could have two leaders with
@@ -98,7 +98,12 @@ impl<V: Value> Replica<V> {
     /// refuses every command with `NotLeader`. To add a node to a running cluster, see
     /// [`changeable`](Self::changeable).
     #[must_use]
-    pub const fn new(id: NodeId, quorums: Quorums, options: Options) -> Self {
+    pub fn new(id: NodeId, quorums: Quorums, options: Options) -> Self {
+        Self::untuned(id, quorums, options).tuned(Tuning::SHIPPED)
+    }
+
+    /// Creates a node with every tuning option off.
+    pub(crate) const fn untuned(id: NodeId, quorums: Quorums, options: Options) -> Self {
         Self {
             id,
             quorums,

@@ -25,11 +25,36 @@ impl<V: Value> Tunable for Replica<V> {
 }
 
 impl<V: Value> Replica<V> {
-    /// Creates a node configured as in real clusters, with the default [`Options`] and [`Tuning::SHIPPED`]. To use
-    /// other options, call [`new`](Self::new) followed by [`tuned`](Tunable::tuned). After a restart, replay the node's
-    /// records before using it.
+    /// Creates a node configured as in real clusters. This is shorthand for [`new`](Self::new) with the default
+    /// [`Options`]. After a restart, replay the node's records before using it.
     #[must_use]
     pub fn shipped(id: NodeId, quorums: Quorums) -> Self {
-        Self::new(id, quorums, Options::default()).tuned(Tuning::SHIPPED)
+        Self::new(id, quorums, Options::default())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use paxos_process::NodeSet;
+
+    use super::*;
+
+    fn quorums() -> Quorums {
+        Quorums::majority(NodeSet::first(3)).unwrap()
+    }
+
+    fn new_replica() -> Replica<char> {
+        Replica::new(NodeId(1), quorums(), Options::default())
+    }
+
+    #[test]
+    fn the_constructors_enable_the_shipped_tuning() {
+        assert_eq!(new_replica(), new_replica().tuned(Tuning::SHIPPED));
+        assert_eq!(new_replica(), Replica::shipped(NodeId(1), quorums()));
+    }
+
+    #[test]
+    fn every_option_can_be_turned_off_again() {
+        assert_eq!(new_replica().tuned(Tuning::NONE), Replica::untuned(NodeId(1), quorums(), Options::default()));
     }
 }

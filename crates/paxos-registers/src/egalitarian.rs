@@ -115,6 +115,8 @@ impl Egalitarian {
     pub const LONG: usize = 256;
 
     /// Creates node `id` with no data. After a restart, replay the node's records before you use it.
+    ///
+    /// The node has the optimisations in [`Tuning::SHIPPED`]. To choose others, call [`tuned`](Tunable::tuned).
     #[must_use]
     pub fn new(id: NodeId, quorums: Quorums) -> Self {
         let pipeline = Pipeline::new(1, usize::MAX);

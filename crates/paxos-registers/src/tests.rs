@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 
 use paxos_kv::{
     Ask, Command, Failure, MAX_KEY, MAX_VALUE, Operation, Options, Outcome, Output, Query, Reply, Request, SessionId,
-    Written,
+    Tunable as _, Tuning, Written,
 };
 use paxos_messages::Bytes;
 use paxos_process::{Effects, Event, NodeId, NodeSet, Process};
@@ -159,4 +159,11 @@ fn responding_to_a_request_frees_queue_capacity() {
         node.step(Event::Request(Request::client(token, put(token, &large_value))), &mut out);
         assert_eq!(out.outputs.pop(), Some(Output::Answer { token, reply: Reply::Unknown }));
     }
+}
+
+#[test]
+fn a_new_egalitarian_store_has_the_shipped_tuning() {
+    let store = crate::Egalitarian::new(NodeId(1), Quorums::majority(NodeSet::first(3)).unwrap());
+    assert_eq!(store, store.clone().tuned(Tuning::SHIPPED));
+    assert_ne!(store, store.clone().tuned(Tuning::NONE));
 }

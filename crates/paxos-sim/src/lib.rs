@@ -58,6 +58,10 @@
 //! assert_eq!(world.violated(&Invariant::ALL), None);
 //! # Ok::<(), paxos_basic::quorums::QuorumError>(())
 //! ```
+//!
+//! Multi-Paxos, Raft and EPaxos replicas start with [`Tuning::SHIPPED`], which later versions may extend. To replay a
+//! script or a recorded run on them, call [`tuned`](Tunable::tuned) on each replica with the options that its header
+//! lists, or with [`Tuning::NONE`] if it lists none.
 
 // Large generic functions are marked `#[inline(never)]`, which lets an optimised crate reuse the copy that one of its
 // dependencies has already compiled for the same protocol. Without the attribute, every crate would recompile the

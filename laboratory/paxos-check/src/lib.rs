@@ -61,6 +61,10 @@
 //! assert_eq!(report.verdict, Verdict::Holds);
 //! # Ok::<(), paxos_quorums::QuorumError>(())
 //! ```
+//!
+//! Multi-Paxos, Raft and EPaxos replicas start with the optimisations that real nodes use. These can add states, and
+//! later versions may add more of them. For a smaller search with a stable number of states, create each replica with
+//! [`tuned(Tuning::NONE)`](paxos_sim::Tunable::tuned).
 
 mod search;
 

@@ -26,7 +26,7 @@ pub enum Feature {
     Slips,
     /// The operator recreates the cluster, and starts other clusters at its former addresses.
     Clusters,
-    /// The replicas run as `new` creates them, without the tuning options that real nodes use.
+    /// The replicas run with `Tuning::NONE`, that is, without the tuning options that real nodes use.
     Untuned,
     /// Each node encodes its snapshots differently.
     Unlike,

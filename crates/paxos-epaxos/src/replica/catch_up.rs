@@ -110,11 +110,10 @@ impl<C: Command> Tunable for Replica<C> {
 
 impl<C: Command> Replica<C> {
     /// Sets whether the node resets its `Fetch` backoff, so that it waits a long time for a reply only while that reply
-    /// may be large. Enable this on a real network.
+    /// may be large. This is on by default, as part of [`Tuning::short_waits`].
     ///
     /// Without it, the node doubles its timeout after each lost request or reply, up to 64 heartbeats, and never
-    /// shortens it again. Every command that depends on the missed one is delayed for just as long. The default is
-    /// `false`, so that runs recorded by earlier versions still replay.
+    /// shortens it again. Every command that depends on the missed one is delayed for just as long.
     #[must_use]
     pub const fn with_quick_fetches(mut self, is_enabled: bool) -> Self {
         self.catch_up.resets_backoff = is_enabled;

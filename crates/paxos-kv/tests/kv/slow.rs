@@ -6,7 +6,7 @@
 use std::{hash::Hash, ops::RangeInclusive, time::Duration};
 
 use paxos_messages::{
-    Ballot, Observed, Timed, Timeouts, Tunable, Tuning,
+    Ballot, Observed, Timed, Timeouts,
     multi::{Entry, Output, Request, Timer},
 };
 use paxos_multi::Options;
@@ -21,14 +21,14 @@ use serde::{Serialize, de::DeserializeOwned};
 #[test]
 fn multi_paxos_elects_and_keeps_a_leader() {
     check_all_conditions("multi", |id, quorums, leases| {
-        paxos_multi::Replica::new(id, quorums, Options::default()).leased(leases).tuned(Tuning::SHIPPED)
+        paxos_multi::Replica::new(id, quorums, Options::default()).leased(leases)
     });
 }
 
 #[test]
 fn raft_elects_and_keeps_a_leader() {
     check_all_conditions("raft", |id, quorums, leases| {
-        paxos_raft::Replica::new(id, quorums, Options::default()).leased(leases).tuned(Tuning::SHIPPED)
+        paxos_raft::Replica::new(id, quorums, Options::default()).leased(leases)
     });
 }
 

@@ -1,5 +1,5 @@
-//! Tests that a node keeps its tuning options and other settings when it loses its disk. `without_memory` simulates the
-//! loss by creating the node that starts with an empty disk.
+//! Tests the tuning of a new node, and that a node keeps its tuning options and other settings when it loses its disk.
+//! `without_memory` simulates the loss by creating the node that starts with an empty disk.
 
 use paxos_kv::{Batch, Options, Service, Tunable as _, Tuning};
 use paxos_messages::Observed as _;
@@ -9,6 +9,29 @@ use paxos_quorums::Quorums;
 
 /// Identifies the node's first run after the disk loss. Any number will do.
 const INCARNATION: u64 = 7;
+
+fn new_replica() -> Replica<Batch> {
+    Replica::new(NodeId(1), Quorums::majority(NodeSet::first(3)).unwrap(), Default::default())
+}
+
+#[test]
+fn a_new_service_has_the_shipped_tuning() {
+    for create in [Service::new, Service::of] {
+        let service = create(new_replica(), Options::default());
+        assert!(service == service.clone().tuned(Tuning::SHIPPED));
+    }
+}
+
+#[test]
+fn a_new_service_leaves_the_tuning_of_its_replica_alone() {
+    let replica = new_replica().tuned(Tuning::named(&["receipts"]));
+    let service = Service::new(replica.clone(), Options::default());
+    assert!(*service.replica() == replica);
+
+    // The two different tunings also survive the loss of the disk.
+    let expected = Service::new(replica.without_memory(INCARNATION).unwrap(), Options::default());
+    assert!(service.without_memory(INCARNATION) == Some(expected));
+}
 
 /// Enabling an option before the disk loss must give the same node as enabling it afterwards. `Tuning::SHIPPED` lists
 /// every option, so the test also covers those that are added later.

@@ -164,6 +164,8 @@ impl<V: Value> Replica<V> {
     /// Creates a node that has lost its disk. The node knows that it was a member, but not what it promised, so it
     /// doesn't vote until every other member has replied (see [`Recovery`]). `incarnation` must be a number that this
     /// node hasn't used before, such as a random number. Each restart during recovery increments it.
+    ///
+    /// The replica has the same tuning as one from [`new`](Self::new).
     #[must_use]
     pub fn without_memory(id: NodeId, quorums: Quorums, options: Options, incarnation: u64) -> Self {
         let status = Status::recovering(incarnation.wrapping_sub(1)); // `start_recovery` adds one

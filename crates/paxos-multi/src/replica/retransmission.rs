@@ -63,8 +63,8 @@ impl InFlight {
 
 impl<V: Value> Replica<V> {
     /// Enables or disables [`Receipts`]. With receipts, a leader doesn't retransmit values that are still queued on a
-    /// saturated link. Enable them on a real network. They make heartbeats differ from one another, so a model checker
-    /// has more states to explore.
+    /// saturated link. They are on by default. They make heartbeats differ from one another, so a model checker has
+    /// more states to explore.
     #[must_use]
     pub fn with_receipts(mut self, is_enabled: bool) -> Self {
         let receipts = if is_enabled { Receipts::ON } else { Receipts::OFF };

@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 use paxos_protocols::{
     leader::Driver,
     messages::{
-        Fact, Observed, Slot, Tunable, Tuning,
+        Fact, Observed, Slot, Tuning,
         multi::{Effects, Event, Message, PART, Request, Timer, Until},
     },
     multi::{self, Options},
@@ -323,7 +323,7 @@ fn multi_paxos_recovers_a_lost_disk_with_many_open_slots() {
         cluster.crash_leader_with_open_slots(slot_count);
 
         let options = Options { window: slot_count, ..Options::default() };
-        let empty_replica = multi::Replica::without_memory(N1, quorums(), options, 7).tuned(Tuning::SHIPPED);
+        let empty_replica = multi::Replica::without_memory(N1, quorums(), options, 7);
         cluster.running.insert(N1, Driver::new(N1, empty_replica, []));
 
         cluster.link.loss_percent = LOSS_PERCENT;

@@ -6,7 +6,7 @@ use paxos_cas::Edit;
 use paxos_epaxos::Note;
 use paxos_instances::{Decision, Options};
 use paxos_messages::{
-    Timed, Tunable, Tuning,
+    Timed,
     multi::{self, Entry},
     single,
 };
@@ -110,7 +110,7 @@ impl Protocol for paxos_epaxos::Replica<Note> {
     const MAX_RECOVERY_TIME: Duration = Duration::from_secs(8);
 
     fn create(id: NodeId, members: NodeSet) -> Self {
-        Self::new(id, Quorums::majority(members).unwrap()).tuned(Tuning::SHIPPED)
+        Self::new(id, Quorums::majority(members).unwrap())
     }
 
     fn rival_proposal(node: NodeId, number: u8) -> Self::Request {

@@ -27,9 +27,9 @@ impl EarlyReplies {
 
 impl<V: Value> Replica<V> {
     /// Enables or disables early replies, with which a follower replies to heartbeats without waiting for its disk.
-    /// Enable them if the driver keeps running during a sync. The follower then sends more messages to itself, and
-    /// [`bookmark`](Self::bookmark) covers only durable entries. The nodes in a cluster don't have to use the same
-    /// setting.
+    /// They are on by default, and help if the driver keeps running during a sync. With them, the follower sends more
+    /// messages to itself, and [`bookmark`](Self::bookmark) covers only durable entries. The nodes in a cluster don't
+    /// have to use the same setting.
     #[must_use]
     pub const fn with_early_answers(mut self, is_enabled: bool) -> Self {
         self.early_replies.is_enabled = is_enabled;
