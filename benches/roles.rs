@@ -116,7 +116,7 @@ mod multi {
     /// previous one. The leader takes three.
     pub(super) fn learner(criterion: &mut Criterion) {
         let retained_slots = 0;
-        let learner = Learner::new(majority_of_three(), retained_slots);
+        let learner = Learner::new(majority_of_three(), retained_slots).with_loss_detection(true); // as on a real node
 
         let proposals = (0..EVENT_COUNT).map(accept).collect();
         let out = measure(criterion, "learner of a log", "a follower: proposal", learner.clone(), proposals);

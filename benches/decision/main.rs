@@ -16,6 +16,8 @@
 //! every node has learned the decision or executed the writes, which can take a final heartbeat from the leader.
 //! CASPaxos is the exception because it has no learners: all nodes vote, but only the proposer executes a command.
 //!
+//! The replicas have the tuning of a real node, and the stores are built as `paxos-catalogue` builds them for one.
+//!
 //! The rows `multi`, `thrifty`, `flexible-only` and `flexible-thrifty` are all Multi-Paxos. A thrifty leader sends each
 //! proposal to just one quorum. The flexible quorums require two votes in phase 2, which is the same as a majority when
 //! there are three nodes. `unbatched` is Multi-Paxos with a separate slot for each of the 64 writes.
@@ -34,7 +36,7 @@ use std::{env, path::Path, time::Duration};
 
 use criterion::Criterion;
 use paxos_instances::{OfBasic, OfFast};
-use paxos_kv::Service;
+use paxos_kv::{Batch, Service};
 use paxos_multi::Options;
 use paxos_process::{NodeId, NodeSet, Value};
 use paxos_quorums::Quorums;
@@ -96,13 +98,13 @@ fn commands(criterion: &mut Criterion, results_dir: &Path) -> Vec<Comparison> {
         let mut group = Group::new(criterion, results_dir, &group_id, nodes, &workload);
 
         let mut writes = Writes { group: &mut group, batch_size };
-        writes.measure("basic", majority, |id, quorums| store(OfBasic::new(id, quorums, Options::default())));
-        writes.measure("multi", majority, |id, quorums| store(multi(id, quorums)));
-        writes.measure("thrifty", majority, |id, quorums| store(thrifty(id, quorums)));
-        writes.measure("flexible-only", flexible, |id, quorums| store(multi(id, quorums)));
-        writes.measure(flexible_thrifty_name(), flexible, |id, quorums| store(thrifty(id, quorums)));
-        writes.measure("fast", fast, |id, quorums| store(OfFast::new(id, quorums, Options::default())));
-        writes.measure("raft", majority, |id, quorums| store(raft(id, quorums)));
+        writes.measure("basic", majority, |id, quorums| store(basic_log(id, quorums)));
+        writes.measure("multi", majority, |id, quorums| multi_store(multi(id, quorums)));
+        writes.measure("thrifty", majority, |id, quorums| multi_store(thrifty(id, quorums)));
+        writes.measure("flexible-only", flexible, |id, quorums| multi_store(multi(id, quorums)));
+        writes.measure(flexible_thrifty_name(), flexible, |id, quorums| multi_store(thrifty(id, quorums)));
+        writes.measure("fast", fast, |id, quorums| store(fast_log(id, quorums)));
+        writes.measure("raft", majority, raft_store);
         writes.measure("cas", majority, Registers::new);
         writes.measure("epaxos", majority, egalitarian_store);
         if batch_size > 1 {
@@ -150,15 +152,40 @@ fn raft<V: Value>(id: NodeId, quorums: Quorums) -> paxos_raft::Replica<V> {
     paxos_raft::Replica::new(id, quorums, Options::default())
 }
 
-/// Builds the key-value store on top of `log`. Commands that arrive together are batched into one slot.
+fn basic_log(id: NodeId, quorums: Quorums) -> OfBasic<Batch> {
+    OfBasic::new(id, quorums, Options::default()).with_equal_snapshots(true)
+}
+
+fn fast_log(id: NodeId, quorums: Quorums) -> OfFast<Batch> {
+    OfFast::new(id, quorums, Options::default()).with_equal_snapshots(true)
+}
+
+/// Builds the key-value store on a log with fixed members. Commands that arrive together are batched into one slot.
 fn store<L: paxos_kv::Log>(log: L) -> Service<L> {
     Service::new(log, paxos_kv::Options::default())
 }
 
+/// Builds the store on Multi-Paxos. As on a real node, it checks each chosen batch for a membership change.
+fn multi_store(log: paxos_multi::Replica<Batch>) -> Service<paxos_multi::Replica<Batch>> {
+    multi_store_with(log, paxos_kv::Options::default())
+}
+
+fn multi_store_with(
+    log: paxos_multi::Replica<Batch>,
+    options: paxos_kv::Options,
+) -> Service<paxos_multi::Replica<Batch>> {
+    Service::new(log.with_equal_snapshots(true).changeable(Batch::CHANGES), options).changeable()
+}
+
+/// Builds the store on Raft, also with membership changes.
+fn raft_store(id: NodeId, quorums: Quorums) -> Service<paxos_raft::Replica<Batch>> {
+    store(raft(id, quorums).with_equal_snapshots(true).changeable(Batch::CHANGES)).changeable()
+}
+
 /// Builds a Multi-Paxos store that makes a separate decision for each write, as the CASPaxos and EPaxos stores do.
-fn unbatched_store(id: NodeId, quorums: Quorums) -> Service<paxos_multi::Replica<paxos_kv::Batch>> {
+fn unbatched_store(id: NodeId, quorums: Quorums) -> Service<paxos_multi::Replica<Batch>> {
     let options = paxos_kv::Options { batch_commands: 1, pipeline: 64, ..paxos_kv::Options::default() };
-    Service::new(multi(id, quorums), options)
+    multi_store_with(multi(id, quorums), options)
 }
 
 /// Builds the same store on top of Egalitarian Paxos, with the same batch limits.

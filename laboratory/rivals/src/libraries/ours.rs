@@ -2,6 +2,7 @@
 //!
 //! They are configured as follows:
 //!
+//! - They have the tuning of a real node, `Tuning::SHIPPED`.
 //! - They are driven by [`turn`], which blocks on each sync. If no vote is waiting, there is no sync, and the records
 //!   are synced together with later ones.
 //! - Commands that are proposed together go out in one message ([`Process::step_all`]), as with the other libraries.
