@@ -138,7 +138,8 @@ fn tuning_options(protocol: &str) -> &'static [&'static str] {
             "detects_loss",
             "tolerates_delays",
         ],
-        "kv-basic" | "kv-fast" => &["short_waits", "shrinking"],
+        "kv-basic" | "kv-fast" => &["short_waits", "shrinking", "cumulative_replies"],
+        "log-basic" | "log-fast" => &["cumulative_replies"],
         "epaxos" | "kv-epaxos" => &["short_waits"],
         _ => &[],
     }

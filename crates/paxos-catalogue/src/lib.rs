@@ -410,9 +410,15 @@ mod tests {
             let mut header = paxos_run::Header::<()>::new(protocol, 3).unwrap();
             header.options.extend(options_for(protocol, Tuning::SHIPPED));
 
-            let expected = Tuning::SHIPPED.names().filter(|name| *name != unsupported_option);
+            let unsupported_options = [unsupported_option, "cumulative_replies"];
+            let expected = Tuning::SHIPPED.names().filter(|name| !unsupported_options.contains(name));
             assert!(tuning(&header).names().eq(expected), "{protocol}");
             assert_eq!(Options::of(&header), Ok(Options::default()));
+        }
+
+        for protocol in ["log-basic", "log-fast", "kv-basic", "kv-fast"] {
+            let is_recorded = options_for(protocol, Tuning::SHIPPED).any(|(name, _)| name == "cumulative_replies");
+            assert!(is_recorded, "{protocol}");
         }
     }
 

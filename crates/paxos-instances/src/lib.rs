@@ -49,6 +49,10 @@
 //! intersect. The technique comes from Charapko, Ailijiang and Demirbas, *Linearizable Quorum Reads in Paxos* (2019).
 //! Reads don't write to disk or delay proposers.
 //!
+//! A read waits for as long as the node can't reach a quorum, and the node doesn't limit the number of waiting reads.
+//! With [`Tuning::cumulative_replies`](paxos_messages::Tuning::cumulative_replies), it retransmits one query for all of
+//! them at each timeout. Without that option, it retransmits one query for each read.
+//!
 //! # Files
 //!
 //! - `replica.rs` dispatches each message to the component that handles it.

@@ -3,7 +3,7 @@
 use alloc::{vec, vec::Vec};
 
 use paxos_messages::{
-    Ballot, Phase, Slot, Tunable as _, Tuning, Vote,
+    Ballot, Phase, Slot, Tunable, Tuning, Vote,
     multi::{Entry, Output, Refusal, Request, Timer},
     single,
 };
@@ -152,6 +152,73 @@ fn a_read_fills_the_slots_that_it_waits_for() {
         sent_messages.into_iter().any(|sent| matches!(sent.message, Message::Instance(Slot(0), _))),
         "{timeout_effects:?}"
     );
+}
+
+/// Creates n1 with `tuning` and starts these reads, whose queries are numbered from 1.
+fn replica_with_reads(tuning: Tuning, read_ids: impl IntoIterator<Item = u64>) -> OfBasic<char> {
+    let mut replica = new_replica().tuned(tuning);
+    for read_id in read_ids {
+        step(&mut replica, Event::Request(Request::Read(read_id)));
+    }
+    replica
+}
+
+/// Delivers a reply to a query of the first incarnation, and returns the replica's outputs.
+fn receive_reply(replica: &mut OfBasic<char>, from: u8, query: u64, upto: u64) -> Vec<Output<char>> {
+    let message = Message::Heard { life: 1, question: query, upto: Slot(upto) };
+    step(replica, Event::Receive { from: NodeId(from), message }).outputs
+}
+
+#[test]
+fn a_cut_off_node_retransmits_only_its_newest_query() {
+    let retransmitted_queries = |tuning| -> Vec<_> {
+        let mut replica = replica_with_reads(tuning, 0..100);
+        let out = step(&mut replica, Event::Timeout(Timer::Election));
+        out.sends_after_sync.into_iter().map(|sent| sent.message).collect()
+    };
+
+    assert_eq!(retransmitted_queries(Tuning::SHIPPED), [Message::Ask { life: 1, question: 100 }]);
+    assert_eq!(retransmitted_queries(Tuning::NONE).len(), 100, "older recordings depend on this");
+}
+
+#[test]
+fn a_reply_counts_for_the_reads_that_started_earlier_whatever_their_ids() {
+    let read_ids = [9, 5, 9, 7, 1];
+
+    let mut replica = replica_with_reads(Tuning::SHIPPED, read_ids);
+    assert_eq!(receive_reply(&mut replica, 2, 3, 0), [9, 5, 9].map(Output::Readable));
+    assert_eq!(receive_reply(&mut replica, 3, 3, 0), [], "the other reads started after this query");
+    assert_eq!(receive_reply(&mut replica, 3, 6, 0), [], "this query was never sent");
+    assert_eq!(receive_reply(&mut replica, 3, 5, 0), [7, 1].map(Output::Readable));
+
+    let mut untuned = replica_with_reads(Tuning::NONE, read_ids);
+    assert_eq!(receive_reply(&mut untuned, 2, 2, 0), [Output::Readable(5)]);
+}
+
+#[test]
+fn a_reply_from_before_a_restart_counts_for_no_read() {
+    let mut replica = new_replica().tuned(Tuning::SHIPPED);
+    for record in replica_with_reads(Tuning::SHIPPED, [1, 2]).checkpoint() {
+        replica.replay(record);
+    }
+    for read_id in [1, 2] {
+        step(&mut replica, Event::Request(Request::Read(read_id)));
+    }
+
+    assert_eq!(receive_reply(&mut replica, 2, 2, 0), []);
+}
+
+/// In a busy log, each reply reports slots that this node hasn't learned yet.
+#[test]
+fn replies_to_later_reads_do_not_delay_a_read_that_has_a_quorum() {
+    let mut replica = replica_with_reads(Tuning::SHIPPED, [1, 2, 3]);
+    assert_eq!(receive_reply(&mut replica, 2, 2, 1), [], "reads 1 and 2 must both wait for slot 0");
+    assert_eq!(receive_reply(&mut replica, 2, 3, 2), []);
+    assert_eq!(receive_reply(&mut replica, 3, 3, 2), []);
+
+    let chosen = Output::Chosen { slot: Slot(0), value: Entry::Command('a') };
+    let outputs = receive(&mut replica, 2, 0, learn_message('a')).outputs;
+    assert_eq!(outputs, [chosen, Output::Readable(1), Output::Readable(2)]);
 }
 
 /// With three nodes, the fast ballot needs all of them. With five, a stopped node matters only in the slots that it

@@ -7,7 +7,7 @@
 use std::{hash::Hash, path::Path};
 
 use paxos_instances::{Decision, Message, Options, Replica};
-use paxos_messages::{Slot, Tunable as _, Tuning, multi::Entry};
+use paxos_messages::{Slot, Tunable, Tuning, multi::Entry};
 use paxos_sim::{World, golden};
 
 /// Checks the scripts in one directory against a log that uses the protocol `D`, and returns how many there were.
@@ -16,7 +16,9 @@ fn check_scripts<D: Decision<Entry<String>> + Eq + Hash>(directory: &str) -> usi
         let option_or = |name: &str, default| header.options.get(name).copied().unwrap_or(default);
         let Options { window, retain } = Options::default();
         let options = Options { window, retain: option_or("retain", retain) };
-        World::new(header.setting(), |id| Replica::<D, String>::new(id, header.quorums, options).tuned(Tuning::NONE))
+        let mut tuning = Tuning::NONE;
+        tuning.cumulative_replies = option_or("cumulative_replies", 0) != 0;
+        World::new(header.setting(), |id| Replica::<D, String>::new(id, header.quorums, options).tuned(tuning))
     })
 }
 
@@ -24,7 +26,7 @@ fn check_scripts<D: Decision<Entry<String>> + Eq + Hash>(directory: &str) -> usi
 fn scripts_match_their_golden_output() {
     let script_counts =
         [check_scripts::<paxos_basic::Replica<_>>("basic"), check_scripts::<paxos_fast::Replica<_>>("fast")];
-    assert!(script_counts[0] >= 7 && script_counts[1] >= 2, "scripts are missing: {script_counts:?}");
+    assert!(script_counts[0] >= 8 && script_counts[1] >= 2, "scripts are missing: {script_counts:?}");
 }
 
 /// Scripts select messages by their text, so this format matters.

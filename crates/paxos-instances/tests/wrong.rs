@@ -5,7 +5,7 @@ use std::{fs, path::Path};
 
 use paxos_instances::{Effects, Event, Message, OfBasic, Options, Record};
 use paxos_messages::{
-    Tunable as _, Tuning, Wrapper,
+    Tunable, Tuning, Wrapper,
     multi::{Entry, Output, Request, Timer},
     single,
 };
@@ -23,6 +23,8 @@ enum Bug {
     FillsWithoutPhase1,
     /// The node serves a read from the values that it has learned, without querying a quorum.
     ReadsWithoutQuorum,
+    /// The node counts a reply for all its waiting reads, including those that started after the query was sent.
+    CountsReplyForLaterReads,
 }
 
 /// Wraps a correct replica and injects a bug.
@@ -32,6 +34,8 @@ struct BuggyReplica {
     bug: Bug,
     /// The last command that the application proposed, until the next timeout.
     last_command: Option<String>,
+    /// The number of reads so far, which is also the number of the newest query.
+    read_count: u64,
 }
 
 impl Process for BuggyReplica {
@@ -41,13 +45,17 @@ impl Process for BuggyReplica {
     type Request = Request<String>;
     type Output = Output<String>;
 
-    fn step(&mut self, event: Event<String>, out: &mut Effects<String>) {
+    fn step(&mut self, mut event: Event<String>, out: &mut Effects<String>) {
         let is_timeout = matches!(event, Event::Timeout(_));
-        // Remember each proposed command, and inject the read bug before the replica sees the request.
-        match (&event, self.bug) {
+        // Remember each proposed command, and inject the read bugs before the replica sees the event.
+        match (&mut event, self.bug) {
             (Event::Request(Request::Propose(command)), _) => self.last_command = Some(command.clone()),
             (Event::Request(Request::Read(read_id)), Bug::ReadsWithoutQuorum) => {
                 return out.emit(Output::Readable(*read_id));
+            }
+            (Event::Request(Request::Read(_)), _) => self.read_count += 1,
+            (Event::Receive { message: Message::Heard { question, .. }, .. }, Bug::CountsReplyForLaterReads) => {
+                *question = self.read_count;
             }
             _ => {}
         }
@@ -96,9 +104,15 @@ fn run_script(name: &str, bug: Bug) -> (Vec<Invariant>, Vec<String>) {
     let script =
         Script::parse(&fs::read_to_string(path).expect("the script can be read")).expect("the script can be parsed");
 
-    let new_replica = |id| OfBasic::new(id, script.header.quorums, Options::default()).tuned(Tuning::NONE);
-    let world =
-        World::new(script.header.setting(), |id| BuggyReplica { replica: new_replica(id), bug, last_command: None });
+    let mut tuning = Tuning::NONE;
+    tuning.cumulative_replies = script.header.options.contains_key("cumulative_replies");
+    let new_replica = |id| OfBasic::new(id, script.header.quorums, Options::default()).tuned(tuning);
+    let world = World::new(script.header.setting(), |id| BuggyReplica {
+        replica: new_replica(id),
+        bug,
+        last_command: None,
+        read_count: 0,
+    });
     let replayed = script.replay(world, &mut ()).expect("the script can be replayed");
 
     let outputs = replayed.text.lines().filter_map(|line| line.trim().strip_prefix("output   n2 "));
@@ -131,5 +145,14 @@ fn a_read_without_a_quorum_can_be_stale() {
     assert_eq!(violated, []);
 
     let (violated, _) = run_script("read.script", Bug::ReadsWithoutQuorum);
+    assert_eq!(violated, [Invariant::FreshReads]);
+}
+
+#[test]
+fn counting_a_reply_for_a_later_read_makes_it_stale() {
+    let (violated, _) = run_script("overlapping_reads.script", Bug::None);
+    assert_eq!(violated, []);
+
+    let (violated, _) = run_script("overlapping_reads.script", Bug::CountsReplyForLaterReads);
     assert_eq!(violated, [Invariant::FreshReads]);
 }

@@ -40,6 +40,9 @@ pub struct Tuning {
     /// Raft leader counts the acknowledged parts as signs of life, and a Multi-Paxos node keeps receiving the snapshot
     /// even if the leader changes.
     pub tolerates_delays: bool,
+    /// In a leaderless log, a reply to a read's query also counts for the node's earlier reads. A node that gets no
+    /// replies therefore retransmits only its newest query, however many reads are waiting.
+    pub cumulative_replies: bool,
 }
 
 impl Tuning {
@@ -56,6 +59,7 @@ impl Tuning {
         asks_again: false,
         detects_loss: false,
         tolerates_delays: false,
+        cumulative_replies: false,
     };
 
     /// The optimisations that a real node enables, and that the constructors enable by default. Later versions may
@@ -71,6 +75,7 @@ impl Tuning {
         asks_again: true,
         detects_loss: true,
         tolerates_delays: true,
+        cumulative_replies: true,
     };
 
     /// Creates a tuning that enables the options with these [names](Self::names), ignoring unknown names.
@@ -89,7 +94,7 @@ impl Tuning {
     }
 
     /// The name of each option, paired with a mutable reference to its flag.
-    const fn options_mut(&mut self) -> [(&'static str, &mut bool); 10] {
+    const fn options_mut(&mut self) -> [(&'static str, &mut bool); 11] {
         let Self {
             receipts,
             early_answers,
@@ -101,6 +106,7 @@ impl Tuning {
             asks_again,
             detects_loss,
             tolerates_delays,
+            cumulative_replies,
         } = self;
 
         [
@@ -114,6 +120,7 @@ impl Tuning {
             ("asks_again", asks_again),
             ("detects_loss", detects_loss),
             ("tolerates_delays", tolerates_delays),
+            ("cumulative_replies", cumulative_replies),
         ]
     }
 }
