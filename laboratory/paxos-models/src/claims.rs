@@ -88,7 +88,7 @@ pub struct Claim {
     pub setting: Setting,
     /// The protocol and the bounds.
     pub protocol: Protocol,
-    /// The tuning options for Multi-Paxos and Raft replicas.
+    /// The tuning options for Multi-Paxos, Raft and the leaderless logs.
     pub tuning: Tuning,
     /// The maximum number of choices (steps, such as delivering a message) in a run, or `None` for an exhaustive
     /// search.
@@ -228,10 +228,10 @@ impl Claim {
                 search.run("small", bounds, |id, quorums| small::Reads::new(small::Replica::new(id, quorums)))
             }
             Protocol::OfBasic(bounds) => search.run("log of basic", bounds, |id, quorums| {
-                instances::OfBasic::new(id, quorums, log_options).tuned(Tuning::NONE)
+                instances::OfBasic::new(id, quorums, log_options).tuned(self.tuning)
             }),
             Protocol::OfFast(bounds) => search.run("log of fast", bounds, |id, quorums| {
-                instances::OfFast::new(id, quorums, log_options).tuned(Tuning::NONE)
+                instances::OfFast::new(id, quorums, log_options).tuned(self.tuning)
             }),
 
             Protocol::Raft(bounds) => search.run("raft", bounds, raft_replica),

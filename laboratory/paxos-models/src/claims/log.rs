@@ -138,6 +138,8 @@ pub fn instances() -> Vec<Claim> {
     let two_commands = request_bounds(&[(1, Propose('a')), (1, Propose('b'))]);
     let two_proposers = request_bounds(&[(1, Propose('a')), (2, Propose('b'))]);
     let with_read = request_bounds(&[(1, Propose('a')), (2, Read(1))]);
+    // The reads' IDs decrease, because a node must not rely on their order.
+    let overlapping_reads = Bounds { ahead: 1, ..request_bounds(&[(2, Read(2)), (1, Propose('a')), (2, Read(1))]) };
     let with_timeouts = Bounds { fires: 2, may_fire: NodeSet::only(NodeId(2)), ..one_command.clone() };
 
     let claim = Claim::new;
@@ -151,6 +153,10 @@ pub fn instances() -> Vec<Claim> {
         .about("leaderless log: 1 command, 1 crash *"),
         claim("instances-read-short", basic_setting, OfBasic(with_read), 7_394)
             .about("leaderless log: 1 command, 1 read *"),
+        claim("instances-overlap-short", basic_setting, OfBasic(overlapping_reads), 57_752)
+            .about("leaderless log, tuned as in real nodes: 1 command between 2 reads *")
+            .with_shipped_tuning()
+            .max_depth(13),
         claim("instances-two-short", basic_setting, OfBasic(two_commands), 247_169)
             .about("leaderless log: 2 commands at 1 node *"),
         claim("instances-hole-short", basic_setting, OfBasic(with_timeouts), 150_570)

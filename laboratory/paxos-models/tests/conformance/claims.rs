@@ -3,11 +3,14 @@
 
 use std::{collections::BTreeSet, fs, path::Path, process};
 
-use paxos::members::Changeable as _;
+use paxos::{
+    instances::{self, OfBasic},
+    members::Changeable as _,
+};
 use paxos_check::{Limits, Verdict, check};
 use paxos_messages::{
-    Slot,
-    multi::{Effects, Entry, Event, Output},
+    Slot, Tunable as _,
+    multi::{Effects, Entry, Event, Output, Request},
 };
 use paxos_models::{
     changed::{Change, Changed},
@@ -96,6 +99,47 @@ fn every_claim_reaches_a_decision() {
     // The book names these exceptions, and explains what they check.
     let exceptions: Vec<_> = elections.iter().map(|claim| claim.name).collect();
     assert_eq!(exceptions, ["log-campaigns", "log-campaigns-crash-short", "log-lost-short", "log-lost-crashes-short"]);
+}
+
+/// Makes a node of a leaderless log count each reply for its newest read, even if that read started after the reply was
+/// sent.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct CountReplyForLaterReads {
+    /// The number of reads so far, which is also the number of the newest query.
+    read_count: u64,
+}
+
+impl Change<OfBasic<char>> for CountReplyForLaterReads {
+    fn step(
+        &mut self,
+        node: &mut OfBasic<char>,
+        mut event: instances::Event<char>,
+        out: &mut instances::Effects<char>,
+    ) {
+        match &mut event {
+            instances::Event::Request(Request::Read(_)) => self.read_count += 1,
+            instances::Event::Receive { message: instances::Message::Heard { question, .. }, .. } => {
+                *question = self.read_count;
+            }
+            _ => {}
+        }
+        node.step(event, out);
+    }
+}
+
+/// If the bounds of this claim excluded every stale read, it would hold even with a broken rule.
+#[test]
+fn the_claim_about_overlapping_reads_detects_a_reply_that_counts_for_a_later_read() {
+    let claim = claims::named("instances-overlap-short").expect("a claim");
+    let Protocol::OfBasic(bounds) = &claim.protocol else { panic!("{claim:?}") };
+
+    let world = World::new(claim.setting, |id| {
+        let replica = OfBasic::new(id, claim.setting.quorums, instances::Options::default()).tuned(claim.tuning);
+        Changed(replica, CountReplyForLaterReads { read_count: 0 })
+    });
+    let limits = Limits { depth: claim.depth.unwrap_or(usize::MAX), ..Limits::default() };
+    let verdict = check(&world, bounds, &limits, |_| {}).verdict;
+    assert!(matches!(verdict, Verdict::Violated { invariant: Invariant::FreshReads, .. }), "{verdict:?}");
 }
 
 type ReconfigurableReplica = Changed<paxos::multi::Replica<char>, DropHeartbeatReplies>;
