@@ -6,9 +6,9 @@
 //!
 //! The roles implement all the rules of Paxos. A node only routes each event to the right role, and `run` performs the
 //! effects. This program has no clock. A real driver would also run the proposer's timer, so that failed ballots are
-//! retried.
+//! retried. `Node` implements `Process`, so the `Driver` in `paxos-leader` can run it.
 //!
-//! To see why an acceptor needs a disk, remove its `replay` call in `Node::start`. n1 then learns blue while n3 learns
+//! To see why an acceptor needs a disk, remove its `replay` call in `Node::replay`. n1 then learns blue while n3 learns
 //! green.
 //!
 //! A copy of this file needs these crates. `URL` is this repository, and `COMMIT` is the hash of a commit.
@@ -27,8 +27,8 @@ use std::collections::{BTreeMap, VecDeque};
 
 use paxos_acceptor::single::Acceptor;
 use paxos_learner::single::Learner;
-use paxos_messages::single::{Effects, Event, Message, Record, Request};
-use paxos_process::{NodeId, NodeSet, Outgoing, Process};
+use paxos_messages::single::{Effects, Event, Message, Output, Record, Request, Timer};
+use paxos_process::{NodeId, NodeSet, Outgoing, Process, Wait};
 use paxos_proposer::single::Proposer;
 use paxos_quorums::Quorums;
 
@@ -62,26 +62,20 @@ struct Node {
 }
 
 impl Node {
-    /// Starts one of three nodes. Each role replays its own records and skips the rest. The learner has no records.
+    /// Starts one of three nodes from the records on its disk.
     fn start(id: NodeId, disk: &[Record<Colour>]) -> Self {
         let quorums = Quorums::majority(NodeSet::first(3)).expect("three nodes have majorities");
-        let mut proposer = Proposer::new(id, quorums);
-        let mut acceptor = Acceptor::new();
+        let mut node = Self {
+            proposer: Proposer::new(id, quorums),
+            acceptor: Acceptor::new(),
+            learner: Learner::new(id, quorums),
+            disk: disk.to_vec(),
+        };
 
         for record in disk {
-            proposer.replay(record.clone());
-            acceptor.replay(record.clone());
+            node.replay(record.clone());
         }
-        Self { proposer, acceptor, learner: Learner::new(id, quorums), disk: disk.to_vec() }
-    }
-
-    /// Routes an event to the role that handles it.
-    fn step(&mut self, event: Event<Colour>, out: &mut Effects<Colour>) {
-        match event {
-            Event::Receive { from, message } => self.receive(from, message, out),
-            Event::Request(_) if self.learner.learned().is_some() => self.learner.step(event, out),
-            Event::Start | Event::Request(_) | Event::Timeout(_) => self.proposer.step(event, out),
-        }
+        node
     }
 
     fn receive(&mut self, from: NodeId, message: Message<Colour>, out: &mut Effects<Colour>) {
@@ -96,6 +90,51 @@ impl Node {
         if let Some(&value) = self.learner.learned() {
             self.proposer.step(Event::Receive { from, message: Message::Learn { value } }, out);
         }
+    }
+}
+
+impl Process for Node {
+    type Message = Message<Colour>;
+    type Record = Record<Colour>;
+    type Timer = Timer;
+    type Request = Request<Colour>;
+    type Output = Output<Colour>;
+
+    /// Routes an event to the role that handles it.
+    fn step(&mut self, event: Event<Colour>, out: &mut Effects<Colour>) {
+        match event {
+            Event::Receive { from, message } => self.receive(from, message, out),
+            Event::Request(_) if self.learner.learned().is_some() => self.learner.step(event, out),
+            Event::Start | Event::Request(_) | Event::Timeout(_) => self.proposer.step(event, out),
+        }
+    }
+
+    /// Each role replays its own records and skips the rest. The learner has no records.
+    fn replay(&mut self, record: Record<Colour>) {
+        self.proposer.replay(record.clone());
+        self.acceptor.replay(record);
+    }
+
+    fn checkpoint(&self) -> Vec<Record<Colour>> {
+        [self.proposer.checkpoint(), self.acceptor.checkpoint()].concat()
+    }
+
+    // The remaining methods are optional, and `run` doesn't call them. A driver with a clock uses them to adapt the
+    // proposer's timeout: a timeout that is shorter than a round trip would interrupt every ballot.
+
+    /// Allows the driver to lengthen the timeout.
+    fn wait(&self, timer: Timer) -> Option<Wait> {
+        self.proposer.wait(timer)
+    }
+
+    /// Tells a slow link, which needs a longer timeout, from lost messages, which don't.
+    fn is_late_reply(&self, message: &Message<Colour>) -> bool {
+        self.proposer.is_late_reply(message)
+    }
+
+    /// Lets the driver measure how long a quorum takes to reply.
+    fn is_quorum(&self, nodes: NodeSet) -> bool {
+        self.proposer.is_quorum(nodes)
     }
 }
 

@@ -40,8 +40,9 @@
 //! - [`multi::Acceptor`] is for Multi-Paxos, which builds a replicated log. It makes one promise that covers all slots
 //!   and casts a separate vote in each slot.
 //!
-//! Both are state machines that implement the three methods of [`Process`](paxos_process::Process): `step` handles a
-//! message, `replay` restores the state after a restart, and `checkpoint` returns the state as a short list of records.
+//! Both are state machines that implement the three required methods of [`Process`](paxos_process::Process): `step`
+//! handles a message, `replay` restores the state after a restart, and `checkpoint` returns the state as a short list
+//! of records.
 //!
 //! # Handling the effects
 //!

@@ -42,8 +42,8 @@
 //! - [`multi::Learner`] is for Multi-Paxos, which builds a replicated log. It delivers the chosen values in slot order
 //!   and helps nodes that have missed some to catch up.
 //!
-//! Both are state machines that implement the three methods of [`Process`](paxos_process::Process): `step`, `replay`
-//! and `checkpoint`.
+//! Both are state machines that implement the three required methods of [`Process`](paxos_process::Process): `step`,
+//! `replay` and `checkpoint`.
 //!
 //! # Handling the effects
 //!

@@ -40,6 +40,12 @@ pub trait Timed: Copy + Ord {
     fn is_lease(self) -> bool {
         false
     }
+
+    /// Whether this timer does nothing but retry a request that hasn't been decided. The `Driver` in `paxos-leader`
+    /// may then lengthen it, even if the process doesn't implement [`wait`](paxos_process::Process::wait).
+    fn awaits_decision(self) -> bool {
+        false
+    }
 }
 
 impl Timed for multi::Timer {
@@ -68,6 +74,12 @@ impl Timed for single::Timer {
     fn length(self, Timeouts { retry, .. }: &Timeouts) -> RangeInclusive<Duration> {
         match self {
             Self::Retry => retry.clone(),
+        }
+    }
+
+    fn awaits_decision(self) -> bool {
+        match self {
+            Self::Retry => true,
         }
     }
 }

@@ -46,8 +46,13 @@
 //! - [`multi::Proposer`] is for Multi-Paxos, which builds a replicated log. It is elected once for all slots and then
 //!   proposes one value after another.
 //!
-//! Both are state machines that implement the three methods of [`Process`](paxos_process::Process): `step`, `replay`
-//! and `checkpoint`.
+//! Both are state machines that implement the three required methods of [`Process`](paxos_process::Process): `step`,
+//! `replay` and `checkpoint`.
+//!
+//! The single-decree proposer also implements `wait`, `is_late_reply` and `is_quorum`, from which a driver learns how
+//! long to wait before a retry. If your node contains this proposer, forward these methods to it, as
+//! `examples/basic_from_roles.rs` does. Without them, `paxos_leader::Driver` lengthens the timeout after every failed
+//! ballot, which slows the recovery from an outage. It also stops at 1.5 s, so a longer round trip prevents a decision.
 //!
 //! # Handling the effects
 //!

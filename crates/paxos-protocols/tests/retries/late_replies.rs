@@ -124,6 +124,31 @@ fn a_wrapper_that_does_not_report_late_replies_always_backs_off() {
 }
 
 #[test]
+fn a_single_decree_node_with_only_the_required_methods_decides_on_a_slow_link() {
+    for round_trip_ms in [160, 400, 1_000] {
+        let mut cluster = Cluster::new(Setup::new(round_trip_ms, 1), |id, members| Minimal(Basic::create(id, members)));
+        cluster.request(N1, &Basic::proposal(1));
+        cluster.run_for(30 * SECOND);
+
+        let is_decided = cluster.outputs.iter().any(|(_, node, output)| *node == N1 && Basic::is_answer(N1, output));
+        assert!(is_decided, "no decision with a round trip of {round_trip_ms} ms");
+    }
+}
+
+/// A log has the same timers as Multi-Paxos and Raft, whose heartbeats and leases must never be lengthened.
+#[test]
+fn a_log_with_only_the_required_methods_keeps_its_timeout() {
+    let mut cluster = Cluster::new(Setup::new(2, 0), |id, members| Minimal(BasicLog::create(id, members)));
+    cluster.cut_off = NodeSet::only(N1);
+    cluster.request(N1, &BasicLog::proposal(1));
+    cluster.run_for(30 * SECOND);
+
+    let intervals = cluster.send_intervals();
+    let expected = with_tick_delay(Timeouts::default().election);
+    assert!(intervals.len() > 20 && intervals.iter().all(|interval| interval <= expected.end()), "{intervals:?}");
+}
+
+#[test]
 fn progress_in_a_log_resets_the_doubling() {
     // The wrapper makes the timeout double during an outage, so no link has to be slow.
     let mut cluster = Cluster::new(Setup::new(2, 0), |id, members| Wrapper(BasicLog::create(id, members)));
@@ -236,5 +261,28 @@ impl<P: Process> Process for Wrapper<P> {
 
     fn is_quorum(&self, nodes: NodeSet) -> bool {
         self.0.is_quorum(nodes)
+    }
+}
+
+/// A user's process that implements only the required methods.
+struct Minimal<P>(P);
+
+impl<P: Process> Process for Minimal<P> {
+    type Message = P::Message;
+    type Record = P::Record;
+    type Timer = P::Timer;
+    type Request = P::Request;
+    type Output = P::Output;
+
+    fn step(&mut self, event: EventOf<Self>, out: &mut EffectsOf<Self>) {
+        self.0.step(event, out);
+    }
+
+    fn replay(&mut self, record: Self::Record) {
+        self.0.replay(record);
+    }
+
+    fn checkpoint(&self) -> Vec<Self::Record> {
+        self.0.checkpoint()
     }
 }
