@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, convert::Infallible, time::Duration};
 
 use paxos_leader::{Driver, Io};
-use paxos_messages::Timed;
+use paxos_messages::{Timed, Timeouts};
 use paxos_process::{NodeId, NodeSet, Process};
 
 /// The size and speed of a cluster.
@@ -100,6 +100,14 @@ impl<P: Process<Timer: Timed>> Cluster<P> {
             one_way_delay: Duration::from_millis(setup.round_trip_ms) / 2,
             message_count: 0,
         }
+    }
+
+    /// Overrides the default timeouts of all drivers.
+    pub(crate) fn with_timeouts(mut self, timeouts: &Timeouts) -> Self {
+        for node in &mut self.nodes {
+            node.drivers = node.drivers.drain(..).map(|driver| driver.with_timeouts(timeouts.clone())).collect();
+        }
+        self
     }
 
     /// The time of the thread that is furthest behind.

@@ -88,6 +88,31 @@ fn the_first_attempt_of_every_request_has_the_configured_timeout() {
 }
 
 #[test]
+fn a_proposer_retries_after_the_timeout_that_its_driver_was_given() {
+    type Basic = paxos_basic::Replica<Value>;
+    let timeouts = Timeouts { retry: 2 * SECOND..=3 * SECOND, ..Timeouts::default() };
+    let mut cluster = Cluster::new(Setup::new(2, 0), Basic::create).with_timeouts(&timeouts);
+    cluster.cut_off = NodeSet::only(N1);
+    cluster.request(N1, &Basic::proposal(1));
+    cluster.run_for(30 * SECOND);
+
+    let intervals = cluster.send_intervals();
+    let expected = with_tick_delay(timeouts.retry);
+    assert!(intervals.len() > 5 && intervals.iter().all(|interval| expected.contains(interval)), "{intervals:?}");
+}
+
+#[test]
+fn a_log_with_a_raised_timeout_decides_in_its_first_ballot_on_a_very_slow_link() {
+    type Log = paxos_instances::OfBasic<Value>;
+    let timeouts = Timeouts { election: 7 * SECOND..=14 * SECOND, ..Timeouts::default() };
+    let mut cluster = Cluster::new(Setup::new(6_000, 1), Log::create).with_timeouts(&timeouts);
+    cluster.request(N1, &Log::proposal(1));
+
+    // A ballot takes two round trips.
+    assert!(time_to_answer(&mut cluster, 1, 13 * SECOND).is_some());
+}
+
+#[test]
 fn an_idle_log_reports_its_progress_at_the_configured_interval() {
     type Log = paxos_instances::OfBasic<Value>;
     let mut cluster = Cluster::new(Setup::new(2_000, 0), Log::create);
