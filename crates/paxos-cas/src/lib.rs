@@ -98,6 +98,9 @@
 //! - A change sends the whole value instead of a delta. Every `Accept` carries the value, and so does every `Promise`
 //!   if phase 1 is needed.
 //! - A read costs as much as a write, because it is also a change.
+//! - A node queues changes without limit and never reports that it is busy. While it can't reach a quorum, its memory
+//!   grows with every request, and its retries grow with the number of registers that are waiting. Limit the number of
+//!   unanswered requests yourself, as `paxos-registers` does.
 //! - Two proposers that keep changing the same register delay each other.
 //! - If a client retries a request at *another* node, the change can be applied twice. To avoid this, use changes that
 //!   cannot apply twice, such as `swap`, or record the clients' requests in the register, as `paxos-registers` does.

@@ -119,6 +119,8 @@
 //!   in which other nodes may already have voted.
 //! - With Fast Paxos, each proposer takes up to two timeouts to notice that a node has stopped. If the remaining nodes
 //!   don't form a fast quorum, the proposer's slots are blocked until then.
+//! - On `paxos_leader::Driver`, the default timeouts suit round trips of up to about two seconds. On slower links, a
+//!   command can take minutes unless you raise the election timeout, on which this log retries.
 //! - Nodes that keep competing for the same slots delay each other, with no guarantee of fairness.
 //! - It doesn't support membership changes, and a node that has lost its disk must not rejoin.
 #![no_std]
