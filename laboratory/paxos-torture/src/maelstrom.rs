@@ -28,6 +28,7 @@ use paxos_node::{Carried, Clock, Identity, Local, Postbox, Store, StoreError, Wa
 use paxos_process::{NodeId, NodeSet, Process};
 use paxos_quorums::Quorums;
 use paxos_server::{Protocol, identity};
+use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use tokio::{
     sync::{mpsc, oneshot},
@@ -343,11 +344,11 @@ where
 }
 
 /// Creates the node's log if it `is_new`, and otherwise opens it.
-fn open_log(
+fn open_log<R: Serialize + DeserializeOwned>(
     directory: &Path,
     identity: Identity,
     is_new: bool,
-) -> anyhow::Result<(Store<Record<Batch>>, Vec<Record<Batch>>)> {
+) -> anyhow::Result<(Store<R>, Vec<R>)> {
     let result = if is_new {
         Store::create(directory, identity).map(|store| (store, Vec::new()))
     } else {
