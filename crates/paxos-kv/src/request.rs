@@ -159,8 +159,8 @@ impl Request {
         Self::Client { token, ask }
     }
 
-    /// Wraps an encoded `Survey`, a report on the program versions that the members run, in a request. This enum is
-    /// released and cannot gain a variant, so the survey travels as a stale read with a token that no client uses.
+    /// Wraps an encoded `Survey`, a report on the program versions that the members run, in a request. The
+    /// survey travels as a stale read with a token that no client uses.
     #[cfg(feature = "custom")]
     pub(crate) const fn survey(query: paxos_messages::Bytes) -> Self {
         Self::client(INTERNAL_TOKEN, Ask::ReadStale(Query::Custom { query }))
