@@ -1,7 +1,8 @@
 //! Tests that a Multi-Paxos or Raft replica on a `Driver` never runs with settings that contradict its records or its
-//! cluster's log.
+//! peers.
 
 use std::{
+    collections::VecDeque,
     panic::{AssertUnwindSafe, catch_unwind},
     time::Duration,
 };
@@ -12,7 +13,7 @@ use paxos_multi::{
     Driver, Io, Options,
     members::{Change, Changeable, Commands, Goal},
     messages::multi::{Output, Record, Request, Timer},
-    process::{NodeId, NodeSet, Process},
+    process::{Effects, Event, NodeId, NodeSet, Outgoing, Process},
     quorums::{Quorums, Rule},
 };
 
@@ -20,9 +21,10 @@ const N1: NodeId = NodeId(1);
 const N4: NodeId = NodeId(4);
 
 /// A replica of either protocol.
-trait Log: Process<Timer = Timer, Request = Request<String>, Output = Output<String>> + Changeable {
+trait Log: Process<Timer = Timer, Request = Request<String>, Output = Output<String>> + Changeable + Clone {
     fn fixed(id: NodeId, quorums: Quorums) -> Self;
     fn changeable(id: NodeId, quorums: Quorums) -> Self;
+    fn is_hello(message: &Self::Message) -> bool;
 }
 
 /// Implements [`Log`] for the replica in `$protocol`, and runs the generic tests against it.
@@ -34,6 +36,9 @@ macro_rules! protocol_tests {
             }
             fn changeable(id: NodeId, quorums: Quorums) -> Self {
                 Self::shipped(id, quorums).changeable(Commands::text())
+            }
+            fn is_hello(message: &Self::Message) -> bool {
+                message.to_string().starts_with("Hello")
             }
         }
 
@@ -49,7 +54,9 @@ macro_rules! protocol_tests {
             a_restart_with_other_settings_is_refused
             a_log_without_an_identity_opens_and_gains_one
             a_joining_node_with_the_wrong_members_stops
-            a_joining_node_with_the_wrong_members_is_not_elected
+            a_joining_node_ignores_a_peer_until_it_has_confirmed_the_members
+            a_joining_node_that_lists_no_member_stops_when_it_is_added
+            a_wrong_node_does_not_stop_a_correct_one
             a_node_that_missed_a_change_helps_to_elect_a_new_member
         );
     };
@@ -95,27 +102,81 @@ fn a_log_without_an_identity_opens_and_gains_one<P: Log>() {
     assert_eq!(driver.process().configuration(), n1.configuration());
     assert_eq!(log, [old_log.clone(), vec![n1.identity().unwrap()]].concat());
 
+    // During a rolling upgrade, the other nodes couldn't decode a `Hello`.
+    let mut upgraded = driver.process().clone();
+    let mut out = Effects::new();
+    upgraded.step_all([Event::Start, Event::Timeout(Timer::Election)], &mut out);
+    assert!(!out.sends.is_empty() && !out.sends.iter().any(|sent| P::is_hello(&sent.message)));
+
     // The changes in the log still reveal that these aren't the initial members.
     let message = panic_message(|| _ = start(P::changeable(N1, majority(4)), old_log));
     assert!(message.contains("cannot follow from this replica's initial `members 0: n1 n2 n3 n4"), "{message}");
 }
 
+/// n4 and n5 have the members that the cluster is meant to have later. With the last list, they are a quorum.
 fn a_joining_node_with_the_wrong_members_stops<P: Log>() {
-    let with_current_members = |id| P::changeable(id, if id == N4 { majority(4) } else { majority(3) });
-    let mut network = Network::new(NodeSet::first(4), with_current_members, 1);
+    let constructors: [fn(NodeId) -> P; 3] = [
+        |id| P::changeable(id, if id == N4 { majority(4) } else { majority(3) }),
+        |id| P::changeable(id, if id >= N4 { majority(5) } else { majority(3) }),
+        |id| P::changeable(id, if id >= N4 { majority_of([3, 4, 5]) } else { majority(3) }),
+    ];
+    for constructor in constructors {
+        let mut network = Network::new(NodeSet::first(5), constructor, 1);
 
-    let message = panic_message(|| add_n4(&mut network));
-    assert!(message.contains("cannot follow from this replica's initial `members 0: n1 n2 n3 n4"), "{message}");
+        // This is shorter than an election timeout.
+        let message = panic_message(|| _ = network.run(100));
+        assert!(message.starts_with("this replica is `n4 in") || message.starts_with("this replica is `n5 in"));
+        assert!(message.contains("in {n1,n2,n3} 2 of 3, changeable`\nhelp: "), "{message}");
+    }
 }
 
-/// n4 believes that it forms a quorum with n3, but n1 and n2 could be choosing other values at the same time.
-fn a_joining_node_with_the_wrong_members_is_not_elected<P: Log>() {
-    let with_future_members = |id| P::changeable(id, if id == N4 { majority_of([2, 3, 4]) } else { majority(3) });
-    let mut network = Network::new(NodeSet::first(4), with_future_members, 1);
-    network.crash(N1);
-    network.crash(NodeId(2));
+/// n4 believes that it forms a quorum with n3, but n1 and n2 could be choosing other values at the same time. The
+/// network loses every `Hello`, so n4 can't find this out.
+fn a_joining_node_ignores_a_peer_until_it_has_confirmed_the_members<P: Log>() {
+    let n3 = NodeId(3);
+    let replicas = [(n3, P::changeable(n3, majority(3))), (N4, P::changeable(N4, majority_of([2, 3, 4])))];
+    let mut nodes = replicas.map(|(id, mut replica)| {
+        // Only n4 runs the check, as if n3 had been a member for a long time.
+        if id == N4 {
+            replica.replay(replica.identity().unwrap());
+        }
+        (id, replica)
+    });
 
-    assert_eq!(leaders(&network.run(10_000)), NodeSet::EMPTY);
+    let mut events = VecDeque::from([(n3, Event::Start), (N4, Event::Start), (N4, Event::Request(Request::Campaign))]);
+    let mut delivered_to_n4 = 0;
+    while let Some((id, event)) = events.pop_front() {
+        let (_, replica) = nodes.iter_mut().find(|(node, _)| *node == id).unwrap();
+        let mut out = Effects::new();
+        replica.step(event, &mut out);
+        assert!(!out.outputs.iter().any(|output| matches!(output, Output::Leads { .. })), "{id} leads");
+
+        for Outgoing { to, message } in out.sends.into_iter().chain(out.sends_after_sync) {
+            for to in [n3, N4].into_iter().filter(|node| to.contains(*node) && !P::is_hello(&message)) {
+                delivered_to_n4 += usize::from(id == n3 && to == N4);
+                events.push_back((to, Event::Receive { from: id, message: message.clone() }));
+            }
+        }
+    }
+    assert!(delivered_to_n4 > 0, "n3 takes part in the election");
+}
+
+fn a_joining_node_that_lists_no_member_stops_when_it_is_added<P: Log>() {
+    let alone = |id| P::changeable(id, if id == N4 { majority_of([4, 5, 6]) } else { majority(3) });
+    let mut network = Network::new(NodeSet::first(4), alone, 1);
+
+    let message = panic_message(|| add_n4(&mut network));
+    assert!(message.starts_with("this replica is `n4 in {n4,n5,n6} 2 of 3, changeable`"), "{message}");
+}
+
+/// n4 lists n1, which is as new as n4 is. n4 is stopped before it can see n1's reply.
+fn a_wrong_node_does_not_stop_a_correct_one<P: Log>() {
+    let with_current_members = |id| P::changeable(id, if id == N4 { majority(4) } else { majority(3) });
+    let mut network = Network::new(NodeSet::first(4), with_current_members, 1);
+    network.run(10);
+    network.crash(N4);
+
+    assert_ne!(leaders(&network.run(2_000)), NodeSet::EMPTY);
 }
 
 /// n3 has never heard of n4, but the new voters have no quorum without these two.

@@ -250,7 +250,8 @@ impl<V: Value> Process for Acceptor<V> {
                 | Message::Snapshot(_)
                 | Message::SnapshotAndMembers(..)
                 | Message::Recall { .. }
-                | Message::Remind { .. } => {}
+                | Message::Remind { .. }
+                | Message::Hello(_) => {}
             }
         }
     }

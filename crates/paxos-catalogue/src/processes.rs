@@ -129,7 +129,8 @@ impl<S: State> StoreNode for Service<multi::Replica<Batch>, S> {
             | Message::Willing { .. }
             | Message::Campaign
             | Message::Recall { .. }
-            | Message::Remind { .. } => (None, None),
+            | Message::Remind { .. }
+            | Message::Hello(_) => (None, None),
         };
 
         (ballot.map(ToString::to_string), slot)
@@ -214,9 +215,11 @@ impl<S: State> StoreNode for Service<raft::Replica<Batch>, S> {
             Message::Behind { refused: rejected_slot, .. } => Some(*rejected_slot),
             Message::InstallSnapshot { part, .. } | Message::InstallSnapshotAndMembers { part, .. } => Some(part.upto),
             Message::Received { upto, .. } => Some(*upto),
-            Message::Willing { .. } | Message::Vote { .. } | Message::Refused { .. } | Message::TimeoutNow { .. } => {
-                None
-            }
+            Message::Hello(_)
+            | Message::Willing { .. }
+            | Message::Vote { .. }
+            | Message::Refused { .. }
+            | Message::TimeoutNow { .. } => None,
         };
 
         (message.term().map(|term| term.to_string()), slot)

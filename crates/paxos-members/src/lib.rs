@@ -54,7 +54,7 @@ mod text;
 pub use addition::Addition;
 pub use configuration::{Change, Configuration, Members};
 #[doc(hidden)]
-pub use identity::Identity;
+pub use identity::{Identity, IdentityCheck};
 pub use membership::{Changeable, Commands, Function, Membership};
 pub use objection::Objection;
 pub use paxos_messages as messages;

@@ -13,7 +13,6 @@ use core::{
 };
 
 use paxos_messages::{Bytes, Slot, multi::Entry};
-use paxos_process::NodeId;
 
 use crate::{Change, Configuration, Report};
 
@@ -190,16 +189,9 @@ impl<V> Membership<V> {
             members.number <= newest.members.number || newest.allows(members).is_ok(),
             "the log contains the change `{change}`, which cannot follow from this replica's initial `{}`\n\
              help: create every replica with the cluster's initial members and quorums, even if it joins later\n\
-             help: to restart this node with the correct ones, keep all of its records except `Identity`",
+             help: to restart this node with the correct ones, keep all of its records except any `Identity`",
             self.first().members
         );
-    }
-
-    /// Whether `node` is or has been a member, as far as this history shows.
-    #[must_use]
-    pub fn knows(&self, node: NodeId) -> bool {
-        let newest = self.newest();
-        newest.nodes().union(newest.removed).contains(node)
     }
 
     /// Rolls back the changes from `slot` onwards, after a Raft leader has truncated their entries.

@@ -11,6 +11,7 @@
 //!   transfer. None of them commits a node to anything, except for `Alive` in a cluster with leases.
 //! - `Fetch`, `Learn` and `Snapshot` let a node catch up on chosen values that it has missed.
 //! - `Recall` and `Remind` let a node recover after losing its disk.
+//! - `Hello` lets a new node check that it has the same initial members as the others.
 //!
 //! Messages don't grow with the log. Each one contains at most the values that a leader has in progress at one time, or
 //! one part of a snapshot. A longer reply is split into *pages*. A field named `chosen`, `learned` or `upto` is an
@@ -18,6 +19,7 @@
 
 mod display;
 mod heartbeat;
+mod hello;
 mod incoming;
 mod observed;
 mod outstanding;
@@ -32,6 +34,7 @@ use paxos_process::{BulkId, NodeId};
 
 pub use self::{
     heartbeat::Heartbeat,
+    hello::Hello,
     incoming::{Incoming, PART, PARTS, SnapshotPart},
     outstanding::Outstanding,
     patience::Patience,
@@ -200,6 +203,8 @@ pub enum Message<V> {
     },
     /// A part of a snapshot that covers membership changes, along with the resulting membership: see `paxos-members`.
     SnapshotAndMembers(SnapshotPart, Bytes),
+    /// The sender's settings, which a new replica compares with its own.
+    Hello(Hello),
 }
 
 /// The former name of [`Heartbeat`].
@@ -240,7 +245,8 @@ impl<V> Message<V> {
             | Self::Prepare { .. }
             | Self::Promise { .. }
             | Self::Recall { .. }
-            | Self::Remind { .. } => Phase::Elect,
+            | Self::Remind { .. }
+            | Self::Hello(_) => Phase::Elect,
             Self::Accept { .. } | Self::AcceptAll { .. } => Phase::Propose,
             Self::Accepted { .. } | Self::AcceptedAll { .. } => Phase::Decide,
             Self::Refused { phase, .. } => *phase,

@@ -68,7 +68,8 @@ impl<V> multi::Message<V> {
             | Self::Snapshot(_)
             | Self::SnapshotAndMembers(..)
             | Self::Recall { .. }
-            | Self::Remind { .. } => Past::NONE,
+            | Self::Remind { .. }
+            | Self::Hello(_) => Past::NONE,
         }
     }
 }

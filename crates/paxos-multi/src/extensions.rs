@@ -4,7 +4,7 @@
 //! | hook | implemented in |
 //! |---|---|
 //! | `may_promise`, `defer_prepare` | `replica/leases.rs` |
-//! | `listens_to`, `may_elect`, `may_propose`, `may_vote_for`, `may_count`, `notify_learned` | `replica/membership.rs` |
+//! | `listens_to`, `may_propose`, `may_vote_for`, `may_count`, `notify_learned` | `replica/membership.rs` |
 //! | `is_recovering`, `retry_recovery`, `notify_elected` | `replica/recovery.rs` |
 //!
 //! The hooks in this file each involve several extensions and determine the order in which they run.

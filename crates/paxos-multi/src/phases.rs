@@ -60,9 +60,6 @@ impl<V: Value> Replica<V> {
     /// Phase 1b (§2.2). The acceptor replies `Refused` if it has promised a higher ballot. Otherwise it records its
     /// promise and replies with a `Promise` that reports its votes from `first_slot` on.
     pub(crate) fn on_prepare(&mut self, from: NodeId, ballot: Ballot, first_slot: Slot, out: &mut Effects<V>) {
-        if !self.may_elect(from, first_slot) {
-            return;
-        }
         if !self.may_promise(from, ballot) {
             return self.defer_prepare(from, ballot, first_slot);
         }

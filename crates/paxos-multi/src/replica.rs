@@ -15,6 +15,7 @@ use alloc::vec::Vec;
 use paxos_acceptor::multi::Acceptor;
 use paxos_leader::{Detector, Handover, Reads, step_together};
 use paxos_learner::multi::Learner;
+use paxos_members::IdentityCheck;
 use paxos_messages::{
     Ballot, Slot, Tunable, Tuning,
     multi::{Effects, Event, Message, Output, Record, Request, Timer},
@@ -39,10 +40,9 @@ pub struct Replica<V> {
     pub(crate) settles: membership::SettleBallot,
     /// The highest ballot whose heartbeat this node has replied to.
     pub(crate) followed: leases::FollowedBallot,
-    /// Whether this node's identity is among its records. If so, it can't rely on its driver to compare its initial
-    /// members with its peers'.
+    /// What this node has compared its initial members with.
     #[cfg_attr(feature = "serde", serde(skip))]
-    pub(crate) has_identity: bool,
+    pub(crate) identity_check: IdentityCheck,
     pub(crate) options: Options,
     /// Whether this node, as the leader, sends its proposals only to a quorum.
     pub(crate) thrifty: thrifty::Thrifty,
@@ -100,7 +100,7 @@ impl<V: Value> Replica<V> {
             id,
             quorums,
             members: membership::Members::FIXED,
-            has_identity: false,
+            identity_check: IdentityCheck::OFF,
             settles: membership::SettleBallot::NONE,
             lag_check: transfer_lag::LagCheck::ByReplica,
             followed: leases::FollowedBallot::NONE,
@@ -192,6 +192,8 @@ impl<V: Value> Replica<V> {
             // `replica/recovery.rs`
             Message::Recall { life: incarnation } => self.on_recall(from, incarnation, out),
             Message::Remind { life: incarnation, highest } => self.on_remind(from, incarnation, highest, out),
+            // `identity.rs`
+            Message::Hello(hello) => self.on_hello(from, &hello, out),
         }
     }
 
@@ -207,7 +209,10 @@ impl<V: Value> Replica<V> {
 
     fn handle_timeout(&mut self, timer: Timer, out: &mut Effects<V>) {
         match timer {
-            Timer::Election => self.on_election_timeout(out),
+            Timer::Election => {
+                self.greet(self.others(), out);
+                self.on_election_timeout(out);
+            }
             Timer::Heartbeat => self.on_heartbeat_timeout(out),
             Timer::Suspicion => self.on_suspicion_timeout(out),
             Timer::Lease(lease) => self.on_lease_timeout(lease),
@@ -244,6 +249,7 @@ impl<V: Value> Process for Replica<V> {
     fn step(&mut self, event: Event<V>, out: &mut Effects<V>) {
         match event {
             Event::Start => self.on_start(out),
+            Event::Receive { from, message } if self.must_greet(from, &message) => self.greet(NodeSet::only(from), out),
             Event::Receive { from, message } if self.listens_to(from) => self.handle_message(from, message, out),
             Event::Receive { .. } => {}
             Event::Timeout(timer) => self.handle_timeout(timer, out),

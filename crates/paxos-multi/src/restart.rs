@@ -1,9 +1,8 @@
 //! Starting a node, restoring its state after a crash, and writing the checkpoints that shorten its log. The three
 //! roles share one log on disk, and each replays its own records.
 
-use alloc::{string::ToString, vec::Vec};
+use alloc::vec::Vec;
 
-use paxos_members::Identity;
 use paxos_messages::multi::{Effects, Record};
 use paxos_process::{Process, Value};
 
@@ -24,6 +23,7 @@ impl<V: Value> Replica<V> {
     /// Starts or restarts the node. The application receives the stored snapshot and all chosen values after it.
     pub(crate) fn on_start(&mut self, out: &mut Effects<V>) {
         self.learner.tell(out); // redelivers the snapshot and the values
+        self.start_identity_check(out);
         self.detector.start(out);
         self.start_recovery(out);
         if self.detector.probes_at_start() && !self.is_recovering() {
@@ -55,10 +55,7 @@ impl<V: Value> Replica<V> {
             }
             Record::Forgotten(incarnation) => self.replay_forgotten(incarnation),
             Record::Recalled(promised, first_slot) => self.replay_recalled(promised, first_slot),
-            Record::Identity(stored) => {
-                self.settings().assert_matches(&stored);
-                self.has_identity = true;
-            }
+            Record::Identity(stored) => self.identity_check.replay(&self.settings(), &stored),
         }
 
         // The record may have completed more slots. Tell the other roles, but discard the effects during a replay.
@@ -68,19 +65,10 @@ impl<V: Value> Replica<V> {
         self.proposer.learned(learned, |slot| self.learner.chosen(slot), &mut Effects::new());
     }
 
-    /// The record that ties this node's other records to its settings.
-    pub(crate) fn identity_record(&self) -> Record<V> {
-        Record::Identity(self.settings().to_string())
-    }
-
-    const fn settings(&self) -> Identity {
-        Identity { node: self.id, quorums: self.quorums, is_changeable: self.members.can_change() }
-    }
-
     /// The records from which `restore` can rebuild this node's durable state.
     pub(crate) fn checkpoint_records(&self) -> Vec<Record<V>> {
         let mut records = Vec::from_iter(self.recovery_record());
-        records.extend(self.has_identity.then(|| self.identity_record()));
+        records.extend(self.identity_check.is_recorded().then(|| self.identity_record()));
         // Recovery ends with this node opening a ballot, so `opened` is also above any ballot on a lost disk.
         records.extend(self.proposer.opened().map(Record::Round));
         records.extend(self.learner_checkpoint());

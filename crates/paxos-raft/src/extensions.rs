@@ -5,7 +5,7 @@
 //! | hook | implemented in |
 //! |---|---|
 //! | `may_vote`, `defer_request_vote`, `may_reject_before_sync`, `notify_heartbeat` | `replica/leases.rs` |
-//! | `listens_to`, `voters`, `others`, `may_elect`, `may_propose`, `notify_proposed`, `notify_written` | `replica/membership.rs` |
+//! | `listens_to`, `voters`, `others`, `may_propose`, `notify_proposed`, `notify_written` | `replica/membership.rs` |
 //! | `try_reply_early`, `reply_recipients` | `replica/early_replies.rs` |
 //! | `keep_if_early`, `handle_early_messages`, `try_fill_gap`, `notify_new_term` | `replica/delays.rs` |
 //!

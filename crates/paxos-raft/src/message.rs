@@ -30,7 +30,7 @@ use alloc::{string::String, sync::Arc, vec::Vec};
 
 use paxos_messages::{
     Ballot, Bytes, Phase, Slot,
-    multi::{Entry, Heartbeat, Output, Request, SnapshotPart, Timer},
+    multi::{Entry, Heartbeat, Hello, Output, Request, SnapshotPart, Timer},
 };
 use paxos_process::{BulkId, NodeId};
 
@@ -198,6 +198,8 @@ pub enum Message<V> {
         /// The configuration that results from those changes: see `paxos-members`.
         members: Bytes,
     },
+    /// The sender's settings, which a new replica compares with its own.
+    Hello(Hello),
 }
 
 impl<V> Message<V> {
@@ -208,7 +210,8 @@ impl<V> Message<V> {
             | Self::Willing { .. }
             | Self::RequestVote { .. }
             | Self::Vote { .. }
-            | Self::TimeoutNow { .. } => Phase::Elect,
+            | Self::TimeoutNow { .. }
+            | Self::Hello(_) => Phase::Elect,
             Self::AppendEntries { entry: Some(_), .. } | Self::AppendAll { .. } => Phase::Propose,
             Self::Appended { .. } | Self::Behind { .. } => Phase::Decide,
             Self::AppendEntries { entry: None, .. }
@@ -234,10 +237,10 @@ impl<V> Message<V> {
     }
 
     /// The term to which this message belongs. A message from a term below the receiver's is stale. Returns `None` for
-    /// a pre-vote and its reply, which don't belong to any term.
+    /// a pre-vote, its reply and `Hello`, which don't belong to any term.
     pub const fn term(&self) -> Option<Term> {
         match self {
-            Self::PreVote { .. } | Self::Willing { .. } => None,
+            Self::PreVote { .. } | Self::Willing { .. } | Self::Hello(_) => None,
             Self::RequestVote { term, .. }
             | Self::Vote { term }
             | Self::Refused { term, .. }

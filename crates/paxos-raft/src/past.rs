@@ -71,6 +71,7 @@ impl<V> Message<V> {
             | Self::TimeoutNow { term } => past_with_log(*term, Slot(0)),
             // These messages may be sent before the record of their term is synced.
             Self::PreVote { .. } | Self::Willing { .. } | Self::Refused { .. } | Self::Behind { .. } => Past::NONE,
+            Self::Hello(_) => Past::NONE,
         }
     }
 
@@ -98,7 +99,8 @@ impl<V> Message<V> {
             | Self::Appended { .. }
             | Self::Behind { .. }
             | Self::Received { .. }
-            | Self::TimeoutNow { .. } => None,
+            | Self::TimeoutNow { .. }
+            | Self::Hello(_) => None,
         }
     }
 }

@@ -66,7 +66,7 @@ impl<V: Value> Replica<V> {
     /// Every committed entry is stored on a quorum, and a candidate needs a vote from at least one node in that quorum.
     /// A leader therefore has all committed entries, and votes don't have to report any.
     pub(crate) fn on_request_vote(&mut self, from: NodeId, last: Position, out: &mut Effects<V>) {
-        if self.voted.is_none() && self.log.last() <= last && self.may_elect(from, last) {
+        if self.voted.is_none() && self.log.last() <= last {
             self.voted = Some(from);
             out.persist(Record::Voted(self.term, from));
             // Restart the election timer so that this node doesn't compete with the candidate it voted for.

@@ -14,6 +14,7 @@ pub(crate) mod snapshot_origin;
 use alloc::vec::Vec;
 
 use paxos_leader::{Detector, Handover, Reads, Receipts, step_together};
+use paxos_members::IdentityCheck;
 use paxos_messages::{
     Ballot, Slot, Tunable, Tuning,
     multi::{Output, Request, Timer},
@@ -33,10 +34,9 @@ pub struct Replica<V> {
     pub(crate) quorums: Quorums,
     #[cfg_attr(feature = "serde", serde(skip_serializing_if = "membership::Members::are_fixed"))]
     pub(crate) members: membership::Members<V>,
-    /// Whether this node's identity is among its records. If so, it can't rely on its driver to compare its initial
-    /// members with its peers'.
+    /// What this node has compared its initial members with.
     #[cfg_attr(feature = "serde", serde(skip))]
-    pub(crate) has_identity: bool,
+    pub(crate) identity_check: IdentityCheck,
     pub(crate) options: Options,
     /// Raft's `currentTerm`: the highest term that this node has seen.
     pub(crate) term: Term,
@@ -108,7 +108,7 @@ impl<V: Value> Replica<V> {
             id,
             quorums,
             members: membership::Members::FIXED,
-            has_identity: false,
+            identity_check: IdentityCheck::OFF,
             options,
             term: Term(0),
             voted: None,
@@ -217,6 +217,9 @@ impl<V: Value> Replica<V> {
 
             // `batching.rs`
             Message::AppendAll { .. } => self.on_append_all(from, message, out),
+
+            // `identity.rs`
+            Message::Hello(hello) => self.on_hello(from, &hello, out),
         }
     }
 
@@ -232,7 +235,10 @@ impl<V: Value> Replica<V> {
 
     fn handle_timeout(&mut self, timer: Timer, out: &mut Effects<V>) {
         match timer {
-            Timer::Election => self.on_election_timeout(out),
+            Timer::Election => {
+                self.greet(self.others(), out);
+                self.on_election_timeout(out);
+            }
             Timer::Heartbeat => self.on_heartbeat_timeout(out),
             Timer::Suspicion => self.on_suspicion_timeout(out),
             Timer::Lease(lease) => self.on_lease_timeout(lease),
@@ -267,6 +273,7 @@ impl<V: Value> Process for Replica<V> {
     fn step(&mut self, event: Event<V>, out: &mut Effects<V>) {
         match event {
             Event::Start => self.on_start(out),
+            Event::Receive { from, message } if self.must_greet(from, &message) => self.greet(NodeSet::only(from), out),
             Event::Receive { from, message } if self.listens_to(from) => {
                 self.check_leader_completeness(&message);
                 if !self.try_reply_early(from, &message, out) {

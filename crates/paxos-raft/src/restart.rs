@@ -2,9 +2,8 @@
 //! *persistent state*). This file also builds *checkpoints*: short lists of records that can replace all those written
 //! so far.
 
-use alloc::{string::ToString, vec::Vec};
+use alloc::vec::Vec;
 
-use paxos_members::Identity;
 use paxos_process::{OUT_OF_ORDER, Value};
 
 use crate::{Effects, Record, Replica, Term};
@@ -27,6 +26,7 @@ impl<V: Value> Replica<V> {
         self.log.tell(out);
         self.learn_from_bookmark(out);
 
+        self.start_identity_check(out);
         self.detector.start(out);
         if self.detector.probes_at_start() {
             self.request_pre_votes(out);
@@ -75,20 +75,8 @@ impl<V: Value> Replica<V> {
             Record::SnapshotAndMembers(last_term, part, members) => {
                 self.replay_snapshot_part(last_term, &part, Some(&members));
             }
-            Record::Identity(stored) => {
-                self.settings().assert_matches(&stored);
-                self.has_identity = true;
-            }
+            Record::Identity(stored) => self.identity_check.replay(&self.settings(), &stored),
         }
-    }
-
-    /// The record that ties this node's other records to its settings.
-    pub(crate) fn identity_record(&self) -> Record<V> {
-        Record::Identity(self.settings().to_string())
-    }
-
-    const fn settings(&self) -> Identity {
-        Identity { node: self.id, quorums: self.quorums, is_changeable: !self.members.are_fixed() }
     }
 
     /// The records from which `restore` can rebuild this node's durable state.
@@ -98,7 +86,7 @@ impl<V: Value> Replica<V> {
             None if self.term > Term(0) => Some(Record::Term(self.term)),
             None => None,
         };
-        let identity = self.has_identity.then(|| self.identity_record());
+        let identity = self.identity_check.is_recorded().then(|| self.identity_record());
         identity.into_iter().chain(term_record).chain(self.log_checkpoint()).collect()
     }
 }

@@ -53,6 +53,7 @@ impl<V: fmt::Display> fmt::Display for Message<V> {
             Self::Recall { .. } => f.write_str("Recall"),
             Self::Remind { highest: Some(ballot), .. } => write!(f, "Remind {ballot}"),
             Self::Remind { highest: None, .. } => f.write_str("Remind no ballot"),
+            Self::Hello(hello) => hello.fmt(f),
             Self::AcceptAll { proposals, chosen } => write!(f, "Accept {proposals}, chosen below {chosen}"),
             Self::AcceptedAll { ballot, from, until } => write!(f, "Accepted {ballot} {from}..{until}"),
             Self::SnapshotAndMembers(part, members) => write!(f, "Snapshot {part}, {}", members_text(members)),

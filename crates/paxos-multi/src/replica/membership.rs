@@ -122,8 +122,8 @@ impl<V: Value> Replica<V> {
     /// # Panics
     ///
     /// The replica panics when it learns a change whose window is smaller than its own, because it may have proposed in
-    /// slots whose voters it didn't know. On a [`Driver`](crate::Driver), it also panics when it learns a change that
-    /// shows its initial members to be wrong.
+    /// slots whose voters it didn't know. On a [`Driver`](crate::Driver), it also panics if a peer or the log shows
+    /// that its initial members are wrong.
     #[must_use]
     pub fn changeable(mut self, commands: Commands<V>) -> Self {
         let initial = Configuration::first(self.quorums, self.options.window);
@@ -136,14 +136,6 @@ impl<V: Value> Replica<V> {
     #[inline(always)]
     pub(crate) const fn listens_to(&self, node: NodeId) -> bool {
         self.members.can_change() || self.quorums.members().contains(node)
-    }
-
-    /// Whether this node may reply to a `candidate` that has learned the slots below `first_slot`. If this node has
-    /// learned them too and has never heard of the candidate, the candidate was created with the wrong initial members.
-    /// Its quorums may not intersect the real ones.
-    pub(crate) fn may_elect(&self, candidate: NodeId, first_slot: Slot) -> bool {
-        let is_stranger = self.members.membership.as_ref().is_some_and(|members| !members.knows(candidate));
-        !(self.has_identity && is_stranger && first_slot <= self.learner.learned())
     }
 
     /// Applies any membership changes after the learner has delivered the slots from `first_slot` on. At this point,
@@ -187,7 +179,7 @@ impl<V: Value> Replica<V> {
         let first_stored = first_slot.max(self.learner.first());
         for slot in first_stored.and_later().take_while(|slot| *slot < self.learner.learned()) {
             if let Some(change) = self.learner.chosen(slot).and_then(|entry| members.change(entry)) {
-                if self.has_identity {
+                if self.identity_check.is_recorded() {
                     members.assert_follows(&change);
                 }
                 Arc::make_mut(members).apply(slot, &change);

@@ -56,6 +56,7 @@ impl<V: fmt::Display> fmt::Display for Message<V> {
                 write!(f, "Received {term} {bytes} bytes of the snapshot to {upto}")
             }
             Self::TimeoutNow { term } => write!(f, "TimeoutNow {term}"),
+            Self::Hello(hello) => hello.fmt(f),
         }
     }
 }

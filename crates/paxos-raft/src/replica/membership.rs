@@ -33,7 +33,7 @@ use paxos_messages::{Bytes, Slot, multi::Entry};
 use paxos_process::{NodeId, NodeSet, Value};
 use paxos_quorums::Joint;
 
-use crate::{Effects, Message, Position, Replica, replica::Role};
+use crate::{Effects, Message, Replica, replica::Role};
 
 /// The configurations that result from the changes in the log, or `None` if the membership is fixed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -86,8 +86,8 @@ impl<V: Value> Replica<V> {
     ///
     /// # Panics
     ///
-    /// On a [`Driver`](crate::Driver), the replica panics when it receives a change that shows its initial members to
-    /// be wrong.
+    /// On a [`Driver`](crate::Driver), the replica panics if a peer or the log shows that its initial members are
+    /// wrong.
     #[must_use]
     pub fn changeable(mut self, commands: Commands<V>) -> Self {
         self.members.0 = Some(Arc::new(Membership::new(Configuration::first(self.quorums, 1), commands)));
@@ -97,14 +97,6 @@ impl<V: Value> Replica<V> {
     /// Rule 3. A node ignores messages from non-members only if the membership is fixed.
     pub(crate) const fn listens_to(&self, node: NodeId) -> bool {
         !self.members.are_fixed() || self.quorums.members().contains(node)
-    }
-
-    /// Whether this node may vote for a `candidate` whose log ends at `last`. If this node has the same log and has
-    /// never heard of the candidate, the candidate was created with the wrong initial members. Its quorums may not
-    /// intersect the real ones.
-    pub(crate) fn may_elect(&self, candidate: NodeId, last: Position) -> bool {
-        let is_stranger = self.members.0.as_ref().is_some_and(|members| !members.knows(candidate));
-        !(self.has_identity && is_stranger && last == self.log.last())
     }
 
     /// The voters whose quorums decide elections, commit entries and confirm reads.
@@ -126,7 +118,7 @@ impl<V: Value> Replica<V> {
         }
         for slot in (first_slot.0..self.log.end().0).map(Slot) {
             if let Some(change) = self.log.entry(slot).and_then(|(_, entry)| members.change(entry)) {
-                if self.has_identity {
+                if self.identity_check.is_recorded() {
                     members.assert_follows(&change);
                 }
                 Arc::make_mut(members).apply(slot, &change);
