@@ -449,7 +449,7 @@ fn commands_support_host_names_and_tls_environment_variables() {
             *address = address.replace("127.0.0.1", "localhost");
         }
 
-        let options = if protocol.is_empty() { "" } else { "--new-cluster" };
+        let options = "--new-cluster";
         for node in 1..=3 {
             restart_node(&mut cluster, node, certs.with_cert("node", options));
         }
