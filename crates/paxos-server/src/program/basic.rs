@@ -1,7 +1,7 @@
 //! The `paxos node basic` command, which runs a single-decree node: its cluster chooses one value instead of a log. It
 //! is hosted in the same way as a store node (see `start/host.rs`).
 
-use std::{ops::RangeInclusive, path::Path, process::ExitCode, time::Duration};
+use std::{fs, io, ops::RangeInclusive, path::Path, process::ExitCode, time::Duration};
 
 use clap::Arg;
 use paxos_catalogue::{Decision, ENTRIES, Make, Options, Purpose, Visitor, enter};
@@ -9,8 +9,8 @@ use paxos_host::start::RESTORE_DIRECTORY;
 use paxos_messages::single::{Output, Request, Timer};
 use paxos_node::{
     Identity, KnownNodes, Leases, Matching, Origin, Store, StoreError, WalError, dangling_link, known_nodes,
+    sync_directory,
 };
-use paxos_process::NodeId;
 use paxos_quorums::Rule;
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -67,7 +67,7 @@ fn single_decree_protocols() -> Vec<(&'static str, String)> {
 /// store's environment variables, except for those that protect the user from a mistake.
 fn adapt_for_single_decree(option: Arg) -> Arg {
     match option.get_id().as_str() {
-        "expect_data" => option,
+        "expect_data" => option.help("Exit with an error if the data directory is empty. This is also the default"),
         "data" => option.env(None::<&str>).required(true).help(
             "This node's data directory. Each node needs its own directory and must always use the same one, with the \
              same members and quorums. Addresses may change",
@@ -157,7 +157,13 @@ impl Visitor<Decree> for SingleDecreeNode {
         match outcome.data_loss_reason {
             Some(reason) => {
                 host.owner.on_failure(Cause::NoRecovery);
-                Err(NodeError::LostData(format!("{reason}\nnote: {}", stay_down_advice())))
+                set_log_aside(data_dir).map_err(|error| {
+                    NodeError::Disk(format!(
+                        "{reason}, and its log cannot be renamed: {error}\nnote: {}",
+                        stay_down_advice()
+                    ))
+                })?;
+                Err(NodeError::LostData(format!("{reason}\n{}", missing_data_advice(data_dir))))
             }
             None => Ok(()),
         }
@@ -184,7 +190,7 @@ fn open_log<R: Serialize + DeserializeOwned>(
     if !has_log && KnownNodes::exist_in(data_dir) {
         let message = format!("{id} has lost its log: {shown_dir} contains the node's other files, but no log");
         host.owner.on_failure(Cause::NoRecovery);
-        return Err(NodeError::LostData(format!("{message}\nnote: {}", stay_down_advice())));
+        return Err(NodeError::LostData(format!("{message}\n{}", missing_data_advice(data_dir))));
     }
 
     let result = if is_new {
@@ -193,7 +199,10 @@ fn open_log<R: Serialize + DeserializeOwned>(
         Store::open(data_dir, identity)
     };
     result.map_err(|error| match error {
-        StoreError::Wal(WalError::NotFound { .. }) => NodeError::LostData(no_data_message(id, data_dir)),
+        StoreError::Wal(WalError::NotFound { .. }) => NodeError::LostData(format!(
+            "{id} found no data in {shown_dir}\nhelp: if this is the node's first start, add --new-cluster\n{}",
+            missing_data_advice(data_dir)
+        )),
         // Accepting the option would let it stay in a script, where it would one day hide a lost disk.
         StoreError::Wal(WalError::Exists { .. }) => NodeError::ForeignData(format!(
             "cannot start {id} with --new-cluster, because {shown_dir} already contains a node's data\n\
@@ -227,21 +236,21 @@ const CANNOT_RECORD_ERROR: &str = "a single-decree node can't record its run (--
     help: to record a simulated run of Basic Paxos, use `paxos sim basic --record FILE`\n\
     help: to record a node of the replicated store, use `paxos node --record FILE`";
 
-/// Returns the error for a node that finds no data and wasn't told that it is new.
-fn no_data_message(id: NodeId, data_dir: &Path) -> String {
+/// Renames the log of a node that only claimed to be new. Otherwise the node could restart from that log, and vote with
+/// peers that have never met it.
+fn set_log_aside(data_dir: &Path) -> io::Result<()> {
+    fs::rename(data_dir.join("wal"), data_dir.join("wal.refused"))?;
+    sync_directory(data_dir)
+}
+
+/// Returns the advice for a node whose earlier data isn't in `data_dir`.
+fn missing_data_advice(data_dir: &Path) -> String {
     let location_advice = dangling_link(data_dir).unwrap_or_else(|| {
-        "if the data is in another directory, pass that directory to --data. If it is on a disk that isn't mounted, \
-         mount that disk"
+        "if the node's data is in another directory, pass that directory to --data. If it is on a disk that isn't \
+         mounted, mount that disk"
             .into()
     });
-    format!(
-        "{id} found no data in {}\n\
-         help: if this is the node's first start, add --new-cluster\n\
-         help: {location_advice}\n\
-         note: if the data is lost, {}",
-        data_dir.display(),
-        stay_down_advice()
-    )
+    format!("help: {location_advice}\nnote: if the data is lost, {}", stay_down_advice())
 }
 
 /// Returns the advice for a node without usable data.

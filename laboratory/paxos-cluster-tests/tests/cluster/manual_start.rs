@@ -137,10 +137,17 @@ fn a_single_decree_node_exits_if_it_has_lost_its_data() {
     fs::remove_dir_all(cluster.data_dir(3)).unwrap();
     cluster.start_with(3, new_cluster_flag);
     assert_eq!(cluster.process(3).exit_code(), Some(EXIT_FAILURE));
-    let reason = "so n3 has lost its data\nnote: the node must stay down permanently, because it could vote again";
-    assert!(cluster.log(3).contains(reason), "{}", cluster.log(3));
+    for text in ["so n3 has lost its data\nhelp: ", "the node must stay down permanently, because it could vote again"]
+    {
+        assert!(cluster.log(3).contains(text), "{}", cluster.log(3));
+    }
 
+    // The refusal holds even if no peer that remembers n3 is running.
+    cluster.kill(1);
     cluster.kill(2);
+    assert!(!cluster.start(3));
+    assert!(cluster.log(3).contains("n3 has lost its log"), "{}", cluster.log(3));
+
     fs::remove_file(cluster.data_dir(2).join("wal")).unwrap();
     cluster.start(2);
     assert_eq!(cluster.process(2).exit_code(), Some(EXIT_FAILURE));
