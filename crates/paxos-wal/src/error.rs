@@ -9,7 +9,6 @@ use std::{
 use crate::MAX_RECORD;
 
 /// An error that occurred while opening or writing a log.
-#[derive(Debug)]
 #[non_exhaustive]
 pub enum WalError {
     /// The directory is already open as a [`Wal`](crate::Wal), in this process or another.
@@ -153,6 +152,13 @@ impl fmt::Display for WalError {
             }
             Self::Io { action, path, error } => write!(f, "cannot {action} {}: {error}", path.display()),
         }
+    }
+}
+
+/// Shows the same message as `Display`, so that its advice appears when `main` returns the error or it is unwrapped.
+impl fmt::Debug for WalError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
     }
 }
 

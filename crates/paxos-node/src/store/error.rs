@@ -12,7 +12,6 @@ use paxos_wal::WalError;
 use super::identity::Identity;
 
 /// An error from opening or writing a [`Store`](crate::Store).
-#[derive(Debug)]
 pub enum StoreError {
     /// An error from the underlying write-ahead log.
     Wal(WalError),
@@ -163,6 +162,13 @@ fn describe_quorums(quorums: &str) -> String {
     match sizes.strip_prefix("phase 1: ").and_then(|sizes| sizes.split_once(", phase 2: ")) {
         Some((phase_1, phase_2)) => format!("quorums of {phase_1} in phase 1 and {phase_2} in phase 2"),
         None => format!("quorums of {sizes} out of {total}"),
+    }
+}
+
+/// Shows the same message as `Display`, so that its advice appears when `main` returns the error or it is unwrapped.
+impl fmt::Debug for StoreError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
     }
 }
 

@@ -25,6 +25,7 @@ fn opening_a_missing_log_fails_and_creates_nothing() {
         let error = Wal::open(&dir).unwrap_err();
         assert!(matches!(error, WalError::NotFound { .. }), "{error:?}");
         assert!(error.to_string().starts_with(&format!("there is no log in {}\nhelp: ", dir.display())), "{error}");
+        assert_eq!(format!("{error:?}"), error.to_string(), "`main` prints the errors that it returns with `Debug`");
         assert_eq!(fs::read_dir(mount_point.path()).unwrap().count(), 0);
     }
 }
