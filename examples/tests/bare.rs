@@ -27,11 +27,13 @@ enum Command {
     Members(Change),
 }
 
+// ANCHOR: commands
 /// Converts between `Command` and the membership changes that a replica understands.
 const MEMBERSHIP_COMMANDS: Commands<Command> = Commands::new(
     |command| if let Command::Members(change) = command { Some(change.clone()) } else { None },
     |change| Command::Members(change.clone()),
 );
+// ANCHOR_END: commands
 
 /// A replicated log that supports membership changes: Multi-Paxos or Raft.
 trait Log: Process<Timer = Timer, Request = Request<Command>, Output = Output<Command>> + Changeable {}

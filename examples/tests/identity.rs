@@ -4,10 +4,12 @@
 use std::{
     collections::VecDeque,
     panic::{AssertUnwindSafe, catch_unwind},
+    path::Path,
     time::Duration,
 };
 
 use examples::Network;
+use paxos_codec::{decode, encode};
 use paxos_kv::Service;
 use paxos_multi::{
     Driver, Io, Options,
@@ -16,6 +18,7 @@ use paxos_multi::{
     process::{Effects, Event, NodeId, NodeSet, Outgoing, Process},
     quorums::{Quorums, Rule},
 };
+use paxos_wal::{Wal, WalError};
 
 const N1: NodeId = NodeId(1);
 const N4: NodeId = NodeId(4);
@@ -205,6 +208,35 @@ fn a_service_forwards_the_identity_of_its_replica() {
 
     let message = panic_message(|| _ = start(service(5), log));
     assert!(message.starts_with("these records were written by"), "{message}");
+}
+
+// ANCHOR: remove
+fn remove_identity(directory: &Path) -> Result<(), WalError> {
+    let (mut wal, recovered) = Wal::open(directory)?;
+    let is_identity = |bytes: &&[u8]| matches!(decode::<Record<String>>(bytes), Ok(Record::Identity(_)));
+    wal.checkpoint(recovered.records.iter().map(Vec::as_slice).filter(|bytes| !is_identity(bytes)))
+}
+// ANCHOR_END: remove
+
+#[test]
+fn a_replica_becomes_changeable_once_its_identity_is_removed() {
+    let (_, log) = start(paxos_multi::Replica::<String>::shipped(N1, majority(1)).probing_at_start(true), Vec::new());
+    let directory = tempfile::tempdir().unwrap();
+    let mut wal = Wal::create(&directory).unwrap();
+    for record in &log {
+        let mut bytes = Vec::new();
+        encode(record, &mut bytes).unwrap();
+        wal.append(&bytes).unwrap();
+    }
+    wal.sync().unwrap();
+    drop(wal);
+
+    remove_identity(directory.path()).unwrap();
+
+    let (_, recovered) = Wal::open(&directory).unwrap();
+    let records: Vec<_> = recovered.records.iter().map(|bytes| decode(bytes).unwrap()).collect();
+    assert!(!records.is_empty() && records.len() == log.len() - 1, "{records:?}");
+    start(<paxos_multi::Replica<String> as Log>::changeable(N1, majority(1)), records);
 }
 
 /// If a crash left only the identity, the log would look like that of a node that has never voted.

@@ -76,6 +76,8 @@ impl IdentityCheck {
             "these records were written by `{stored}`, but this replica is `{own}`\n\
              help: give each node its own records, and always create it with the cluster's initial members and quorums, \
              even after a membership change\n\
+             help: if the stored settings are wrong, or to make a cluster changeable, see \"Changing the stored \
+             identity\" in docs/src/bare-replica.md\n\
              note: restarting with other settings cannot reconfigure a cluster, because two values could be chosen"
         );
         self.is_recorded = true;

@@ -11,7 +11,8 @@
 //! matters: it writes and syncs the records first, and only then sends the replies that depend on them.
 //!
 //! Messages travel over the connection as lines of text, in a format made up for this program. The acceptor doesn't
-//! depend on that format.
+//! depend on that format. It doesn't reply to a `prepare` for a ballot in which it has already voted, so a real client
+//! needs a timeout.
 //!
 //! To see why the order matters, remove the `sync_data` call and imagine a power failure right after that line. The
 //! book's "Crash recovery" chapter explains what can go wrong.
