@@ -449,9 +449,8 @@ fn commands_support_host_names_and_tls_environment_variables() {
             *address = address.replace("127.0.0.1", "localhost");
         }
 
-        let options = "--new-cluster";
         for node in 1..=3 {
-            restart_node(&mut cluster, node, certs.with_cert("node", options));
+            restart_node(&mut cluster, node, certs.with_cert("node", "--new-cluster"));
         }
 
         let subcommands: &[_] = match protocol {
