@@ -150,6 +150,8 @@ fn tear_last_record(directory: &Path) -> Vec<u8> {
 fn a_torn_log_is_backed_up_without_being_modified() {
     let node = node_with_log(Protocol::Multi, [vote_record(0, 1), vote_record(1, 1)]);
     let log = tear_last_record(node.path());
+    // A node that crashes during a write hasn't noted that write in its lock file.
+    fs::write(node.path().join("lock"), "").unwrap();
     assert_eq!(backup_stats(&node), Stats { keys: 1, unconfirmed: 1, ..Stats::default() });
     assert_eq!(fs::read(node.path().join("wal")).unwrap(), log);
 }
