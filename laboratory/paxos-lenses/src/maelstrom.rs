@@ -41,6 +41,7 @@ pub(crate) fn run(flags: &Maelstrom) -> anyhow::Result<ExitCode> {
     if let Err(error) = logging::start(LogFormat::Text) {
         return Ok(args::usage(error));
     }
+    let _flush_on_exit = logging::FlushOnDrop;
 
     let options = paxos_kv::Options::default();
     match mutant_from_flag(flags.mutant) {

@@ -5,7 +5,7 @@ use std::{
     env,
     error::Error,
     fmt,
-    io::{self, IsTerminal},
+    io::{self, IsTerminal, Write as _},
     process,
 };
 
@@ -19,6 +19,17 @@ use tracing_subscriber::{
 };
 
 use crate::os::lines::{LogWriter, on_stderr, set_json};
+
+/// Writes the remaining log lines when dropped. A background thread writes the log, so a program that exits without
+/// this can lose its last lines.
+#[doc(hidden)]
+pub struct FlushOnDrop;
+
+impl Drop for FlushOnDrop {
+    fn drop(&mut self) {
+        let _ = LogWriter.flush(); // this never fails
+    }
+}
 
 /// The format of a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum, serde::Deserialize)]

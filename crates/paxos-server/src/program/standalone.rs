@@ -1,14 +1,7 @@
 //! Runs a node as a standalone program, adding flags, logging, signal handling and exit codes. The node's own startup
 //! sequence is in `start/`.
 
-use std::{
-    any::Any,
-    fs::File,
-    io::{ErrorKind, Write as _},
-    path::Path,
-    process::ExitCode,
-    sync::Arc,
-};
+use std::{any::Any, fs::File, io::ErrorKind, path::Path, process::ExitCode, sync::Arc};
 
 use paxos_kv::{Output, members::Configuration};
 use paxos_process::NodeId;
@@ -47,7 +40,7 @@ impl Flags {
         run_node: impl FnOnce(Host, &MergedOptions) -> Result<(), NodeError>,
     ) -> anyhow::Result<ExitCode> {
         ending::ignore_hangup_if_detached();
-        let _flush_on_exit = FlushLogOnDrop;
+        let _flush_on_exit = logging::FlushOnDrop;
         let stop_with_stdin = self.common.stop_with_stdin;
 
         let options = match self.merge(machine) {
@@ -211,14 +204,5 @@ impl Owner for StandaloneOwner {
         if self.log_format == LogFormat::Json {
             lines::on_stdout(json!({ "members": configuration.to_string() }));
         }
-    }
-}
-
-/// Flushes the remaining log lines when dropped.
-struct FlushLogOnDrop;
-
-impl Drop for FlushLogOnDrop {
-    fn drop(&mut self) {
-        let _ = lines::LogWriter.flush(); // this never fails
     }
 }
