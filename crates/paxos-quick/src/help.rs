@@ -1,12 +1,8 @@
-//! Builds the top-level clap command and its `--help` page, which lists the subcommands in groups. Also
-//! corrects a tip in clap's errors.
+//! Builds the top-level clap command and its `--help` page, which lists the subcommands in groups.
 
-use std::{ffi::OsString, fmt::Write as _};
+use std::fmt::Write as _;
 
-use clap::{
-    Arg, Command, Subcommand,
-    error::{ContextKind, ContextValue, ErrorKind},
-};
+use clap::{Command, Subcommand};
 use paxos_server::tools::command_line::adapted;
 
 use crate::{IntroCommand, Laboratory, LaboratoryCommand, StoreCommand, protocol, version::VERSION};
@@ -59,38 +55,6 @@ pub fn command(laboratory: &Laboratory) -> Command {
 
     let root = root.help_template(template).mut_subcommands(protocol::add_protocol_option);
     adapted(root) // applies the command-line conventions that the project's programs share
-}
-
-/// Replaces clap's tip if `error` rejects a value because it starts with a hyphen. That tip, `-- VALUE`, doesn't work
-/// for an option's value, and it cuts a value such as `-abc` down to `-a`.
-pub(crate) fn correct_hyphen_tip(mut error: clap::Error, program: &mut Command, args: &[OsString]) -> clap::Error {
-    if error.kind() != ErrorKind::UnknownArgument || error.get(ContextKind::Suggested).is_none() {
-        return error;
-    }
-
-    // The error doesn't give the argument's position, so find the shortest command line that has the same error.
-    let mut is_rejected = |last: usize| {
-        program.try_get_matches_from_mut(&args[..=last]).is_err_and(|other| other.kind() == ErrorKind::UnknownArgument)
-    };
-    let Some(index) = (1..args.len()).find(|index| is_rejected(*index)) else { return error };
-    let previous = args[index - 1].to_string_lossy();
-    let value = args[index].to_string_lossy();
-
-    let command = args[1..index].iter().fold(&*program, |command, arg| command.find_subcommand(arg).unwrap_or(command));
-    let takes_value = |name: &str| {
-        let is_match = |option: &Arg| option.get_long() == Some(name) && option.get_action().takes_values();
-        command.get_arguments().any(is_match)
-    };
-
-    let tip = if previous.strip_prefix("--").is_some_and(takes_value) {
-        format!("to pass '{value}' as the value of '{previous}', use '{previous}={value}'")
-    } else if value.starts_with("--") {
-        return error; // clap may have found this option in another subcommand
-    } else {
-        format!("to pass '{value}' as a value, use '-- {value}' after all options")
-    };
-    error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
-    error
 }
 
 /// Formats one section of the help page: the title, followed by a line for each subcommand in `S`.

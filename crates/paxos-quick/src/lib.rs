@@ -33,7 +33,12 @@ use paxos_server::{
     ending,
     etcd::Commands,
     logging,
-    tools::{backup, command_line::lower_subcommands, knowledge, output::exit_code},
+    tools::{
+        backup,
+        command_line::{lower_subcommands, try_matches},
+        knowledge,
+        output::exit_code,
+    },
 };
 
 pub mod cargo;
@@ -168,7 +173,7 @@ pub fn parse(program: &mut clap::Command, mut args: Vec<OsString>) -> Result<cla
         lower_subcommands(program, &mut args);
         protocol::rewrite_args(program, &mut args);
     }
-    program.try_get_matches_from_mut(&args).map_err(|error| help::correct_hyphen_tip(error, program, &args))
+    try_matches(program, &args)
 }
 
 /// A function that implements `paxos lab`.

@@ -26,7 +26,8 @@
 //! }
 //!
 //! fn main() -> ExitCode {
-//!     Program::parse().node.run().unwrap_or_else(|error| {
+//!     let program: Program = paxos_server::args::parse();
+//!     program.node.run().unwrap_or_else(|error| {
 //!         eprintln!("error: {error:#}");
 //!         ExitCode::from(4)
 //!     })

@@ -28,7 +28,7 @@ use std::{
 
 use anyhow::Context;
 use clap::Parser;
-use paxos_server::{Node, StateMachine, client::blocking::Client, cluster};
+use paxos_server::{Node, StateMachine, args, client::blocking::Client, cluster};
 use serde::{Deserialize, Serialize};
 
 // ANCHOR: bank
@@ -119,7 +119,7 @@ fn report_node_failure(error: anyhow::Error) -> ExitCode {
 }
 
 fn main() -> anyhow::Result<ExitCode> {
-    let response = match Cli::parse() {
+    let response = match args::parse() {
         Cli::Cluster { dir } => return cluster::run::<Bank>(&dir).map(|()| ExitCode::SUCCESS),
         Cli::Node(node) => return Ok(node.run_with::<Bank>().unwrap_or_else(report_node_failure)),
         Cli::Deposit { dir, to, amount } => open_client(&dir)?.apply::<Bank>(&Command::Deposit { to, amount })?,

@@ -58,3 +58,12 @@ fn no_transfer_is_lost_when_all_nodes_stop_and_one_loses_its_disk() {
     assert_eq!(run_bank(&dir, "balance ann"), "70\n");
     assert_eq!(run_bank(&dir, "deposit ann 1"), "71\n");
 }
+
+/// clap alone would print the help and exit with 0, as if the money had been deposited.
+#[test]
+fn an_account_that_starts_like_the_help_option_is_rejected() {
+    let output = bank_command("deposit", Path::new("here")).args(["-hanna", "100"]).output().unwrap();
+
+    assert_eq!(output.status.code(), Some(2));
+    assert!(String::from_utf8_lossy(&output.stderr).contains("use '-- -hanna'"));
+}

@@ -48,7 +48,7 @@ fn main() -> ExitCode {
         "small" => check_protocol("small", scenarios::LOG, schedules::LOG, None, |id, quorums, _| {
             paxos_small::Reads::new(paxos_small::Replica::<char>::new(id, quorums))
         }),
-        text if text.ends_with("-h") || text.ends_with("help") => {
+        "-h" | "--help" | "help" => {
             println!("{HELP}");
             Ok(ExitCode::SUCCESS)
         }

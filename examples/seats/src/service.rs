@@ -33,7 +33,7 @@ struct Flags {
 #[tokio::main(flavor = "current_thread")]
 pub async fn main() -> anyhow::Result<()> {
     tracing_subscriber::fmt().init();
-    let flags: Flags = clap::Parser::parse();
+    let flags: Flags = paxos_server::args::parse();
     let start = match flags.from_backup {
         Some(file) => Start::FromBackup(file),
         None if flags.new_cluster => Start::NewCluster,

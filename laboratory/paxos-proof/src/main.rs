@@ -7,7 +7,7 @@ use paxos_proof::{Edit, PROOFS, Report, Task, WRONG_RULES, prove};
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
-    if arguments.iter().any(|argument| argument == "--help" || argument == "-h") {
+    if arguments == ["--help"] || arguments == ["-h"] {
         print!("{USAGE}");
         return ExitCode::SUCCESS;
     }

@@ -79,6 +79,52 @@ fn the_protocol_can_be_given_as_an_option_or_as_the_first_word() {
 }
 
 #[test]
+fn a_value_is_never_mistaken_for_a_request_for_help() {
+    let mut program = cli_definition();
+
+    for (path, command) in all_commands() {
+        let mut exit_code = |rest: &str| parse(&mut program, &format!("{path} {rest}")).unwrap_err().exit_code();
+
+        for request in ["-h", "--help", "-V", "--version"] {
+            assert_eq!(exit_code(request), 0, "{path} {request}");
+            assert_eq!(exit_code(&format!("{request} -h")), 2, "{path} {request} -h");
+            assert_eq!(exit_code(&format!("{request} -x")), 2, "{path} {request} -x");
+            if command.get_positionals().next().is_some() {
+                for rest in ["REQUEST 1", "1 REQUEST", "REQUEST -1", "REQUEST -- 1"] {
+                    assert_eq!(exit_code(&rest.replace("REQUEST", request)), 2, "{path} {rest} with {request}");
+                }
+            }
+        }
+
+        for value in ["-hello", "-Very", "-hV", "-h=1", "-vh"] {
+            assert_eq!(exit_code(value), 2, "{path} {value}");
+        }
+    }
+}
+
+#[test]
+fn help_can_be_requested_together_with_options() {
+    let mut program = cli_definition();
+    for line in [
+        "help kv put",
+        "--help kv",
+        "kv put --to 127.0.0.1:1 --json --help",
+        "kv cas -h --expect -1",
+        "kv cas --expect=a -h",
+        "trace -o a.svg -h",
+        "trace -oa.svg -h",
+        "trace --output a.svg -h",
+        "demo -v -h",
+        "lab --dir labs check --help",
+        "sweep raft --seeds 0..1 --help",
+        "sim --protocol raft --help",
+        "torture --leases --seconds 1 --help",
+    ] {
+        assert_eq!(parse(&mut program, line).unwrap_err().kind(), ErrorKind::DisplayHelp, "{line}");
+    }
+}
+
+#[test]
 fn help_examples_parse_and_use_no_hidden_options() {
     let mut program = cli_definition();
     let commands = all_commands();
@@ -101,7 +147,8 @@ fn help_examples_parse_and_use_no_hidden_options() {
 
             // The last path that matches is the longest.
             let (_, command) = commands.iter().rfind(|(path, _)| example.starts_with(*path)).unwrap();
-            for name in example.split([' ', '=']).filter_map(|word| word.strip_prefix("--")) {
+            let before_values = example.split([' ', '=']).take_while(|word| *word != "--");
+            for name in before_values.filter_map(|word| word.strip_prefix("--")) {
                 assert!(
                     command.get_arguments().any(|option| option.get_long() == Some(name) && !option.is_hide_set()),
                     "{example}"

@@ -21,6 +21,7 @@ use paxos_node::Address;
 use paxos_process::NodeId;
 pub use paxos_text::duration;
 
+pub use super::parsing::parse;
 use crate::os::lines::on_stderr;
 
 /// Returns the command that the user types to start this program: `cargo paxos` inside the workspace, and `paxos`

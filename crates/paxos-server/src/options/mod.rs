@@ -6,4 +6,5 @@ pub(crate) mod config;
 pub(crate) mod identity;
 pub(crate) mod node_error;
 pub(crate) mod options_error;
+pub(crate) mod parsing;
 pub mod tls;

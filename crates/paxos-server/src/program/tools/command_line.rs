@@ -13,7 +13,10 @@ use clap::{
     builder::{PathBufValueParser, PossibleValue, PossibleValuesParser, StyledStr, TypedValueParser},
 };
 
-pub use crate::options::identity::program_of;
+pub use crate::options::{
+    identity::program_of,
+    parsing::{parse_or_exit, try_matches},
+};
 use crate::{
     Protocol,
     cluster::DESCRIPTION_FILE,
@@ -53,8 +56,7 @@ pub fn parse<P: clap::Parser>() -> P {
     let command = adapted(P::command());
     let mut arguments = env::args_os().collect::<Vec<_>>();
     lower_subcommands(&command, &mut arguments);
-    let parsed = command.try_get_matches_from(arguments).and_then(|matches| P::from_arg_matches(&matches));
-    parsed.unwrap_or_else(|error| crate::os::logging::refuse(&error))
+    parse_or_exit(command, &arguments)
 }
 
 /// Converts the subcommand names that follow the program name to lower case, because clap can ignore case only in
