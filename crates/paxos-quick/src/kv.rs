@@ -93,7 +93,7 @@ unknown; 4 the command failed: nothing was written.")]
     Cas {
         /// The key
         key: String,
-        /// New value
+        /// New value; - reads it from stdin, byte for byte
         #[arg(allow_negative_numbers = true)]
         value: String,
         /// Value that the key must currently have
@@ -143,6 +143,7 @@ const KV_HELP: &str = "Examples:
   cargo paxos kv put colour blue
   cargo paxos kv get colour
   cargo paxos kv cas colour green --expect blue
+  cargo paxos kv put -- offset -x        a key or value that starts with a hyphen goes after --
   cargo paxos kv status
   cargo paxos kv load --clients 64 --seconds 5
   cargo paxos kv range --cluster here    for `cargo paxos cluster --cluster here`
@@ -182,11 +183,11 @@ impl Kv {
                 })
             }
             KvCommand::Cas { key, value, expect, absent: _, target } => {
+                let value = value_or_stdin(value)?;
                 run_request(&target, Purpose::Write, async |client: Client| {
                     // With `--absent`, `expect` is `None`, which requires the key to have no value.
                     let expected = expect.as_deref().map(to_bytes);
-                    let operation =
-                        Operation::CompareAndSwap { key: to_bytes(&key), expected, value: to_bytes(&value) };
+                    let operation = Operation::CompareAndSwap { key: to_bytes(&key), expected, value: value.clone() };
                     match client.execute(operation).await? {
                         Outcome::Wrote(Written::Compared { swapped, existed }) => {
                             Ok(Response::for_compare_and_swap(swapped, existed))
