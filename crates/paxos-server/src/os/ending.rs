@@ -244,7 +244,7 @@ const ORPHAN_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a node may take to stop after a second signal.
 const FORCED_EXIT_DELAY: Duration = Duration::from_secs(1);
 /// The exit code after a panic.
-const FAILURE_EXIT_CODE: i32 = 4;
+pub(super) const FAILURE_EXIT_CODE: i32 = 4;
 
 #[cfg(test)]
 mod tests {

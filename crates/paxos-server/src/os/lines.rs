@@ -30,14 +30,36 @@ use crate::os::{cause::Cause, threads::spawn};
 /// matters because the program may exit right afterwards, and the line is often the only explanation. A line that isn't
 /// written in time may be lost.
 ///
-/// If this process logs in JSON, the line is printed as a JSON object too, because other programs parse the log.
+/// If this process logs in JSON, the line is printed as a JSON object too, because other programs parse the log. A very
+/// long line, which usually quotes the wrong input file, is printed without its middle.
 pub fn on_stderr(line: impl Display) {
+    let text = shortened(&line.to_string());
     if IS_JSON.load(Relaxed) {
-        STDERR.print(format_args!("{}\n", json_log_line(&line.to_string())));
+        STDERR.print(format_args!("{}\n", json_log_line(&text)));
     } else {
-        STDERR.print(format_args!("{line}\n"));
+        STDERR.print(format_args!("{text}\n"));
     }
 }
+
+/// Cuts the middle out of each line of `text` that is longer than [`MAX_LINE_BYTES`]. Both ends stay, because an error
+/// often gives its reason after the quotation.
+pub(crate) fn shortened(text: &str) -> String {
+    let shorten = |line: &str| {
+        if line.len() <= MAX_LINE_BYTES {
+            return line.to_owned();
+        }
+
+        let head = &line[..line.floor_char_boundary(KEPT_BYTES)];
+        let tail = &line[line.ceil_char_boundary(line.len() - KEPT_BYTES)..];
+        format!("{head}[… {} bytes omitted …]{tail}", line.len() - head.len() - tail.len())
+    };
+    text.split('\n').map(shorten).collect::<Vec<_>>().join("\n")
+}
+
+/// The length above which a line is shortened. It leaves room for our longest messages, with long paths in them.
+pub(crate) const MAX_LINE_BYTES: usize = 4000;
+/// How much is kept at each end of a shortened line.
+const KEPT_BYTES: usize = 200;
 
 /// Sets whether [`on_stderr`] prints JSON.
 pub(crate) fn set_json(is_json: bool) {

@@ -18,7 +18,10 @@ use tracing_subscriber::{
     util::SubscriberInitExt as _,
 };
 
-use crate::os::lines::{LogWriter, on_stderr, set_json};
+use crate::os::{
+    ending::FAILURE_EXIT_CODE,
+    lines::{LogWriter, MAX_LINE_BYTES, on_stderr, set_json},
+};
 
 /// Writes the remaining log lines when dropped. A background thread writes the log, so a program that exits without
 /// this can lose its last lines.
@@ -118,13 +121,27 @@ pub fn refuse(error: &clap::Error) -> ! {
         || arguments.windows(2).any(|pair| pair[0] == "--log-format" && pair[1] == "json");
     // A node's subcommand is either `node` or `etcd node`.
     let is_node = arguments.iter().find(|argument| *argument != "etcd").is_some_and(|command| command == "node");
+    let needs_json = is_node && (has_json_env_var || has_json_flag);
 
-    if error.use_stderr() && is_node && (has_json_env_var || has_json_flag) {
-        set_json(true);
+    if !error.use_stderr() {
+        print_help(error);
+    } else if needs_json || error.to_string().len() > MAX_LINE_BYTES {
+        set_json(needs_json);
         on_stderr(error);
-        process::exit(error.exit_code());
+    } else {
+        let _ = error.print(); // in colour. The exit code reports the error even if it can't be printed
     }
-    error.exit()
+    process::exit(error.exit_code())
+}
+
+/// Prints the help or the version. If that fails, exits with the code for a command that couldn't finish.
+fn print_help(request: &clap::Error) {
+    if let Err(error) = request.print()
+        && error.kind() != io::ErrorKind::BrokenPipe
+    {
+        on_stderr(format_args!("error: cannot write to standard output: {error}"));
+        process::exit(FAILURE_EXIT_CODE);
+    }
 }
 
 /// Extracts the directives of `RUST_LOG` that set levels, ignoring span filters with a warning. If no directive

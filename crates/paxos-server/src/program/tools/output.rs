@@ -14,7 +14,10 @@ use std::{
 
 use serde_json::{Value, json};
 
-use crate::{options::args::usage, os::lines::on_stderr};
+use crate::{
+    options::args::usage,
+    os::lines::{on_stderr, shortened},
+};
 
 /// The exit code for an inconclusive result: a search hit a limit, or the outcome of a write is unknown.
 pub const UNDECIDED: u8 = 3;
@@ -137,7 +140,7 @@ pub fn invalid(problem: impl Display) -> Reported {
 /// it wasn't executed, and the exit code is [`FAILED`].
 pub fn failed(error: impl Display, is_outcome_unknown: bool, use_json: bool) -> Reported {
     let (outcome, code) = if is_outcome_unknown { ("unknown", UNDECIDED) } else { ("not done", FAILED) };
-    let error = error.to_string();
+    let error = shortened(&error.to_string());
     on_stderr(format_args!("error: {error}"));
     if use_json {
         say(json!({ "error": error, "outcome": outcome }));
