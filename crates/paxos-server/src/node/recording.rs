@@ -5,7 +5,7 @@ use std::{
     collections::BTreeMap,
     fmt::Display,
     fs::File,
-    io::{Read as _, Seek as _, SeekFrom, Write as _},
+    io::{BufRead as _, BufReader, Read as _, Seek as _, SeekFrom, Write as _},
     path::Path,
     sync::Arc,
 };
@@ -17,6 +17,7 @@ use paxos_process::{EventOf, NodeId, NodeSet, TimerOp};
 use paxos_quorums::Quorums;
 use paxos_run::{Header, Recorder};
 use serde::Serialize;
+use serde_json::Value;
 use tracing::error;
 
 use super::owner::Owner;
@@ -40,7 +41,7 @@ impl<O> RecordingObserver<O> {
     ///
     /// # Errors
     ///
-    /// Fails if the file cannot be written or the header is invalid.
+    /// Fails if the file cannot be written or holds something else, or if the header is invalid.
     pub(crate) fn appending_to(
         file: &Path,
         (protocol, quorums, options): (&str, Quorums, BTreeMap<String, u64>),
@@ -49,6 +50,7 @@ impl<O> RecordingObserver<O> {
         owner: Arc<dyn Owner>,
         inner: O,
     ) -> anyhow::Result<Self> {
+        check_contents(file, node)?; // by now, the node may have created one of its own files under this name
         let output = open_for_append(file).with_context(|| format!("cannot write {}", file.display()))?;
         let header: Header = Header { quorums, options, ..Header::new(protocol, member_count(&quorums))? };
         Ok(Self { node, recorder: Some((Recorder::of_node(output, &header, node, record_count), owner)), inner })
@@ -72,8 +74,9 @@ impl<O> RecordingObserver<O> {
 ///
 /// # Errors
 ///
-/// Fails if the members aren't numbered consecutively from 1, or if the file's directory doesn't exist.
-pub(crate) fn check_recordable(file: &Path, data_dir: &Path, quorums: &Quorums) -> anyhow::Result<()> {
+/// Fails if the members aren't numbered consecutively from 1, if the file's directory doesn't exist, or if the file
+/// holds anything but a recording of `node`.
+pub(crate) fn check_recordable(file: &Path, node: NodeId, data_dir: &Path, quorums: &Quorums) -> anyhow::Result<()> {
     let count = member_count(quorums);
     let members = quorums.members();
     ensure!(
@@ -84,8 +87,33 @@ pub(crate) fn check_recordable(file: &Path, data_dir: &Path, quorums: &Quorums) 
     let directory = file.parent().filter(|directory| !directory.as_os_str().is_empty());
     let directory_exists = directory.is_none_or(|directory| directory.is_dir() || directory == data_dir);
     ensure!(directory_exists, "cannot write {}: its directory does not exist", file.display());
+    check_contents(file, node)
+}
+
+/// Checks that appending to `path` can't damage anything: the file must be new or empty, or a recording of `node`.
+fn check_contents(path: &Path, node: NodeId) -> anyhow::Result<()> {
+    if !path.is_file() {
+        return Ok(());
+    }
+
+    let mut first_line = Vec::new();
+    File::open(path)
+        .and_then(|file| BufReader::new(file.take(MAX_HEADER_BYTES)).read_until(b'\n', &mut first_line))
+        .with_context(|| format!("cannot read {}", path.display()))?;
+
+    let header: Value = serde_json::from_slice(&first_line).unwrap_or_default();
+    let is_own_recording = header["format"] == "paxos-run/1" && header["node"] == node.to_string();
+    ensure!(
+        first_line.is_empty() || is_own_recording,
+        "cannot append to {}, because it isn't a recording of {node}\nhelp: move the file away, or choose another path \
+         for --record",
+        path.display()
+    );
     Ok(())
 }
+
+/// Far more than the first line of a recording needs.
+const MAX_HEADER_BYTES: u64 = 1 << 16;
 
 fn member_count(quorums: &Quorums) -> u8 {
     u8::try_from(quorums.members().len()).unwrap_or(0)
@@ -95,6 +123,8 @@ fn member_count(quorums: &Quorums) -> u8 {
 fn open_for_append(path: &Path) -> std::io::Result<File> {
     // The file is private because it contains the stored values.
     let mut file = private_file().create(true).read(true).append(true).open(path)?;
+    #[cfg(unix)]
+    make_private(&file)?;
 
     let length = file.seek(SeekFrom::End(0))?;
     if length > 0 {
@@ -107,6 +137,18 @@ fn open_for_append(path: &Path) -> std::io::Result<File> {
     }
 
     Ok(file)
+}
+
+/// Takes away other users' access to a file that existed before the node opened it.
+#[cfg(unix)]
+fn make_private(file: &File) -> std::io::Result<()> {
+    use std::{fs::Permissions, os::unix::fs::PermissionsExt as _};
+
+    let metadata = file.metadata()?;
+    if metadata.is_file() && metadata.permissions().mode() & 0o077 != 0 {
+        file.set_permissions(Permissions::from_mode(0o600))?;
+    }
+    Ok(())
 }
 
 impl<P, O> Observer<P> for RecordingObserver<O>

@@ -217,8 +217,8 @@ impl Lifecycle {
         };
 
         if let Some(file) = &settings.config.record {
-            recording::check_recordable(file, &settings.data_dir, &plan.initial_members)
-                .map_err(|error| NodeError::Config(error.to_string()))?;
+            recording::check_recordable(file, settings.id, &settings.data_dir, &plan.initial_members)
+                .map_err(|error| NodeError::Config(format!("{error:#}")))?;
         }
 
         self.host.settings = settings;
