@@ -57,6 +57,7 @@ pub mod load;
 mod members;
 mod membership;
 pub mod output;
+mod overwriting;
 pub mod progress;
 mod protocol;
 pub mod replay;
@@ -167,13 +168,18 @@ pub fn run_with_labs_and_etcd(laboratory: &Laboratory, run_lab: LabRunner, etcd:
 ///
 /// # Errors
 ///
-/// Returns an error if the command line is invalid or requests help.
+/// Returns an error if the command line is invalid or requests help, or if it would overwrite one of its own files.
 pub fn parse(program: &mut clap::Command, mut args: Vec<OsString>) -> Result<clap::ArgMatches, clap::Error> {
     if !protocol::is_demo_with_file(&args) {
         lower_subcommands(program, &mut args);
         protocol::rewrite_args(program, &mut args);
     }
-    try_matches(program, &args)
+
+    let matches = try_matches(program, &args)?;
+    if let Err(problem) = overwriting::check(program, &matches) {
+        return Err(clap::Error::raw(ErrorKind::ArgumentConflict, format!("{problem}\n")));
+    }
+    Ok(matches)
 }
 
 /// A function that implements `paxos lab`.

@@ -7,7 +7,7 @@ use clap::{Arg, ArgMatches, Command, error::ErrorKind};
 use paxos_quick::Laboratory;
 
 use crate::{
-    local::transcript::run_transcript_in,
+    local::transcript::{run_transcript, run_transcript_in},
     support::{Guard, paxos, succeeds, succeeds_with_retries},
 };
 
@@ -122,6 +122,12 @@ fn help_can_be_requested_together_with_options() {
     ] {
         assert_eq!(parse(&mut program, line).unwrap_err().kind(), ErrorKind::DisplayHelp, "{line}");
     }
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: a shell and /dev/full")]
+fn no_command_overwrites_its_input_or_repeats_a_huge_line() {
+    run_transcript("own_files");
 }
 
 #[test]

@@ -20,7 +20,8 @@ use crate::{
     checks::counted,
     flags::SECONDS_PER_DAY,
     load::{ALL_WRITE_KINDS, Load, LoadResults, Mix, Plan, Workload},
-    output::{on_stderr, save_history, say},
+    output::{invalid, on_stderr, save_history, say},
+    overwriting::check_not_input,
     progress::{stop_on_interrupt, styled_bar},
 };
 
@@ -61,6 +62,8 @@ pub(super) struct LoadCommand {
 impl LoadCommand {
     /// Runs the load and prints the results. The exit code is 1 if any operation failed or has an unknown outcome.
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
+        self.check_history_file().map_err(invalid)?;
+
         let plan = Plan {
             config: self.target.unbound_config()?,
             clients: self.clients,
@@ -111,6 +114,13 @@ impl LoadCommand {
             }
         }
         Ok(ExitCode::from(u8::from(has_failures)))
+    }
+
+    /// Checks that the history won't replace the cluster's files, which the command reads although they aren't on its
+    /// command line.
+    fn check_history_file(&self) -> Result<(), String> {
+        let Some(history) = &self.history else { return Ok(()) };
+        self.target.cluster_files().iter().try_for_each(|input| check_not_input("history", history, input))
     }
 
     /// Builds the workload's mix of operations from the flags.

@@ -456,6 +456,23 @@ pub(crate) fn description_path(path: &Path) -> PathBuf {
     if path.is_file() { path.into() } else { path.join(DESCRIPTION_FILE) }
 }
 
+/// Returns the files that a client reads for the cluster at `path`: its description, and the key and certificates that
+/// are named there. An invalid description names none.
+pub(crate) fn client_files(path: &Path) -> Vec<PathBuf> {
+    let file = description_path(path);
+    let text = read_file(&file, MAX_TEXT).unwrap_or_default();
+
+    let mut files = Vec::new();
+    if let Ok(Description { key: Some(key), .. }) = toml::from_str(&text) {
+        files.push(file.with_file_name(key));
+    }
+    if let Ok(tls) = tls_options(&file, &text) {
+        files.extend(tls.files().map(|(_, certificate)| certificate.to_owned()));
+    }
+    files.push(file);
+    files
+}
+
 /// Prefixes `error` with the path of the file that caused it.
 fn error_in_file(file: &Path, error: impl Display) -> anyhow::Error {
     anyhow!("{}: {error}", file.display())

@@ -50,7 +50,7 @@ use crate::{Protocol, StateMachine, os::lines::on_stderr};
 pub use crate::{data::disagreement::has_disagreed, os::cause::Cause};
 pub use creation::{MAX_NODES, is_empty};
 pub use local_cluster::LocalCluster;
-pub(crate) use local_cluster::{DESCRIPTION_FILE, OPTIONS_FILE, description_path};
+pub(crate) use local_cluster::{DESCRIPTION_FILE, OPTIONS_FILE, client_files, description_path};
 pub use process::{ChildProcess, Nodes};
 pub use restarter::{NodeEvent, Restarter, Unstopped};
 pub use supervisor::{Event, Events, Interrupted, Remote, Supervisor, has_old_copy, is_port_taken, must_stay_down};

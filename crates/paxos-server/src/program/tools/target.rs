@@ -30,7 +30,7 @@ use super::{
 };
 pub use crate::operator::formatting::{clause, each_inspected, each_node, names};
 use crate::{
-    cluster::{LocalCluster, description_path},
+    cluster::{LocalCluster, client_files, description_path},
     operator::{
         inspect::ask,
         survey::{Contact, Handshakes},
@@ -235,6 +235,11 @@ impl Target {
     /// Returns the path of the cluster's configuration file, or `None` if the cluster was specified with `--to`.
     pub fn description(&self) -> Option<PathBuf> {
         self.directory().map(description_path)
+    }
+
+    /// Returns the files that the command reads because of `--cluster` or its default.
+    pub fn cluster_files(&self) -> Vec<PathBuf> {
+        self.directory().map(client_files).unwrap_or_default()
     }
 
     /// Returns the value of `--key`.
