@@ -18,7 +18,11 @@ use std::{
     sync::{Arc, Mutex, MutexGuard},
 };
 
-use crate::{Experiment, Measured, Results, Run, Scenario, scenarios};
+use crate::{
+    Experiment, Measured, Results, Run, Scenario,
+    ownership::{REPORT_FILES, is_own, own_figures_and_logs, replace, results_path},
+    scenarios,
+};
 
 /// The results that are saved in a report's directory.
 #[derive(Clone, Debug)]
@@ -42,12 +46,14 @@ impl Archive {
         let archive = Self { directory: directory.to_owned(), cache: Arc::default() };
         let results_directory = directory.join("results");
 
-        let has_legacy_report = directory.join("report.json").exists() && !results_directory.exists();
+        let has_legacy_report = is_own(&directory.join("report.json")) && !results_directory.exists();
         let backup = has_legacy_report.then(|| first_unused_path(|number| directory.join(format!("earlier-{number}"))));
         if let Some(backup) = &backup {
-            fs::create_dir_all(backup)?;
-            for name in LEGACY_REPORT_FILES.iter().filter(|name| directory.join(name).exists()) {
-                fs::rename(directory.join(name), backup.join(name))?;
+            let report_files = REPORT_FILES.iter().map(PathBuf::from).filter(|file| is_own(&directory.join(file)));
+            for file in own_figures_and_logs(directory).into_iter().chain(report_files) {
+                let new_path = backup.join(&file);
+                fs::create_dir_all(new_path.parent().unwrap_or(backup))?;
+                fs::rename(directory.join(file), new_path)?;
             }
         }
 
@@ -137,11 +143,8 @@ impl Archive {
 
         results.is_incomplete = results.lacks_runs();
 
-        // Write to a temporary file and rename it, so that an interruption can't leave a partial file.
-        let temporary_path = path.with_extension("new");
         let bytes = serde_json::to_vec(&results)?;
-        fs::write(&temporary_path, &bytes)?;
-        fs::rename(temporary_path, &path)?;
+        replace(&path, &bytes)?;
 
         if !is_merged {
             self.cache().insert(path, (bytes, experiment.clone()));
@@ -156,7 +159,8 @@ impl Archive {
     ///
     /// Fails if the directory can't be written.
     pub fn lock(&self) -> io::Result<File> {
-        let lock = File::create(self.directory.join("results/lock"))?;
+        let lock =
+            File::options().write(true).create(true).truncate(false).open(self.directory.join("results/lock"))?;
         lock.lock()?;
         Ok(lock)
     }
@@ -195,7 +199,7 @@ impl Archive {
     }
 
     fn results_path(&self, scenario: &Scenario) -> PathBuf {
-        self.directory.join("results").join(&scenario.name).with_extension("json")
+        self.directory.join(results_path(scenario))
     }
 
     fn read(&self, scenario: &Scenario) -> io::Result<Option<Results>> {
@@ -288,9 +292,5 @@ fn without_selectors(options: &str) -> String {
 
 /// Returns the first of `path_for(1)`, `path_for(2)`, … that doesn't exist yet.
 fn first_unused_path(path_for: impl Fn(u32) -> PathBuf) -> PathBuf {
-    (1..).map(path_for).find(|path| !path.exists()).unwrap_or_default()
+    (1..).map(path_for).find(|path| path.symlink_metadata().is_err()).unwrap_or_default()
 }
-
-/// The files and directories of a report from a version that didn't save its results.
-const LEGACY_REPORT_FILES: [&str; 8] =
-    ["report.html", "report.json", "manifest.json", "runs.csv", "nodes.csv", "timeline.csv", "figures", "latency"];

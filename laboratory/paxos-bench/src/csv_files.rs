@@ -41,22 +41,21 @@
 //! `_low` and `_high` are also empty if there is only one run, or if all runs gave identical results.
 
 use std::{
-    fs::File,
-    io::{self, BufWriter, Write},
+    io::{self, Write},
     path::Path,
 };
 
 use hdrhistogram::Histogram;
 
-use crate::{Experiment, Measured, Metric, Run, statistics::statistic};
+use crate::{Experiment, Measured, Metric, Run, ownership::replace, statistics::statistic};
 
 /// Writes all the CSV files to `directory`.
 pub(crate) fn write(directory: &Path, experiments: &[Experiment]) -> io::Result<()> {
     // `headings` has three groups of columns. The first and last describe the point, and `lines_for` fills the middle
     // one.
     let write_file = |file_name: &str, headings: [&str; 3], lines_for: fn(&Measured) -> Vec<String>| {
-        let mut file = BufWriter::new(File::create(directory.join(file_name))?);
-        writeln!(file, "{}", headings.join(","))?;
+        let mut bytes = Vec::new();
+        writeln!(bytes, "{}", headings.join(","))?;
 
         let [leading_headings, _, trailing_headings] = headings;
         for experiment in experiments {
@@ -66,11 +65,11 @@ pub(crate) fn write(directory: &Path, experiments: &[Experiment]) -> io::Result<
                     fields.collect::<Vec<_>>().join(",")
                 });
                 for line in lines_for(point) {
-                    writeln!(file, "{prefix},{line},{suffix}")?;
+                    writeln!(bytes, "{prefix},{line},{suffix}")?;
                 }
             }
         }
-        file.flush()
+        replace(&directory.join(file_name), &bytes)
     };
 
     let point_columns = "scenario,panel,series,contender,x,label";

@@ -1,8 +1,7 @@
 //! Writes a comparison's output files: the report and figures for readers, and the raw data for other programs.
 
 use std::{
-    fs::{self, File},
-    io::{self, BufWriter, Write},
+    fs, io,
     path::Path,
     time::{Duration, UNIX_EPOCH},
 };
@@ -14,7 +13,10 @@ use hdrhistogram::serialization::{
 use paxos_plot::Report;
 use serde_json::{Map, Value, json};
 
-use crate::{Cell, Experiment, Measured, Pulse, csv_files, scenario::EXTRA_FIGURE_SUFFIXES, scenarios};
+use crate::{
+    Cell, Experiment, Measured, Pulse, csv_files,
+    ownership::{check_replaceable, figure_path, is_figure_name, latency_path, own_figures_and_logs, replace},
+};
 
 /// Writes all of a comparison's files to `directory`, creating it if necessary:
 ///
@@ -35,42 +37,32 @@ use crate::{Cell, Experiment, Measured, Pulse, csv_files, scenario::EXTRA_FIGURE
 ///
 /// # Errors
 ///
-/// Fails if a file can't be written.
+/// Fails if a file can't be written, or would replace one that the benchmark didn't write. To find that out before
+/// measuring, call [`check_report_directory`](crate::check_report_directory).
 pub fn write(
     directory: &Path,
     experiments: &[Experiment],
     report: &Report,
     (before, after): (&Pulse, &Pulse),
 ) -> io::Result<()> {
-    remove_old_files(directory);
+    // The new report may have fewer figures and latency logs than the earlier one.
+    for file in own_figures_and_logs(directory) {
+        fs::remove_file(directory.join(file))?;
+    }
 
     fs::create_dir_all(directory.join("latency"))?;
-    fs::write(directory.join("report.json"), serde_json::to_string_pretty(report)?)?;
-    draw(directory, report)?;
+    replace(&directory.join("report.json"), &serde_json::to_vec_pretty(report)?)?;
+    let with_bare_figures = false;
+    draw(directory, report, with_bare_figures)?;
 
     let manifest = manifest(experiments, report, (before, after));
-    fs::write(directory.join("manifest.json"), serde_json::to_string_pretty(&manifest)?)?;
+    replace(&directory.join("manifest.json"), &serde_json::to_vec_pretty(&manifest)?)?;
 
     csv_files::write(directory, experiments)?;
     for experiment in experiments {
-        let name = &experiment.scenario.name;
-        write_latencies(&directory.join("latency").join(format!("{name}.hlog")), experiment)?;
+        write_latencies(&directory.join(latency_path(experiment.scenario)), experiment)?;
     }
     Ok(())
-}
-
-/// Removes the figures and latency logs of an earlier report, because the new one may have fewer of them.
-fn remove_old_files(directory: &Path) {
-    for scenario in scenarios() {
-        let extra_names =
-            scenario.figures().flat_map(|name| EXTRA_FIGURE_SUFFIXES.map(|suffix| format!("{name}{suffix}")));
-        let names = scenario.figures().map(String::from).chain(extra_names);
-        let figure_paths = names.flat_map(|name| ["", "-bare"].map(|variant| format!("figures/{name}{variant}.svg")));
-
-        for old_path in figure_paths.chain([format!("latency/{}.hlog", scenario.name)]) {
-            let _ = fs::remove_file(directory.join(old_path)); // the file usually doesn't exist
-        }
-    }
 }
 
 /// Builds the contents of `manifest.json`.
@@ -98,30 +90,48 @@ fn manifest(experiments: &[Experiment], report: &Report, (before, after): (&Puls
     })
 }
 
-/// Writes the HTML page and all the figures of `report`. The same report always produces the same bytes.
+/// Writes the HTML page and all the figures of `report`. The same report always produces the same bytes. With
+/// `with_bare_figures`, it also writes each figure without its title and notes to `figures/NAME-bare.svg`.
 ///
 /// # Errors
 ///
-/// Fails if a file can't be written.
-pub fn draw(directory: &Path, report: &Report) -> io::Result<()> {
-    fs::create_dir_all(directory.join("figures"))?;
+/// Fails if a file can't be written. If one would replace a file that the benchmark didn't write, nothing is written
+/// and the error's kind is [`AlreadyExists`](io::ErrorKind::AlreadyExists).
+pub fn draw(directory: &Path, report: &Report, with_bare_figures: bool) -> io::Result<()> {
+    let mut files = Vec::new();
     for figure in report.sections.iter().flat_map(|section| &section.figures) {
-        fs::write(directory.join("figures").join(format!("{}.svg", figure.name)), figure.svg())?;
+        if !is_figure_name(&figure.name) {
+            return Err(io::Error::other(format!("the figure's name {:?} is not a file name", figure.name)));
+        }
+
+        files.push((directory.join(figure_path(&figure.name)), figure.svg()));
+        if with_bare_figures {
+            files.push((directory.join(figure_path(&format!("{}-bare", figure.name))), figure.bare_svg()));
+        }
     }
-    fs::write(directory.join("report.html"), report.html())
+    files.push((directory.join("report.html"), report.html()));
+
+    for (path, _) in &files {
+        check_replaceable(path)?;
+    }
+    fs::create_dir_all(directory.join("figures"))?;
+    for (path, text) in &files {
+        replace(path, text.as_bytes())?;
+    }
+    Ok(())
 }
 
 /// Writes the latency histogram of each valid run to an HdrHistogram interval log. An entry's tag identifies the point,
 /// and its start time in seconds is the run's seed.
 fn write_latencies(path: &Path, experiment: &Experiment) -> io::Result<()> {
-    let mut writer = BufWriter::new(File::create(path)?);
+    let mut bytes = Vec::new();
     let mut serializer = V2DeflateSerializer::new();
     let mut builder = IntervalLogWriterBuilder::new();
     // The log starts at time zero so that the same runs always produce the same bytes.
     let mut log = builder
         .add_comment("latencies in microseconds, from when an operation should have begun")
         .with_base_time(UNIX_EPOCH)
-        .begin_log_with(&mut writer, &mut serializer)?;
+        .begin_log_with(&mut bytes, &mut serializer)?;
 
     for point in &experiment.results.points {
         let cell = &point.cell;
@@ -132,5 +142,5 @@ fn write_latencies(path: &Path, experiment: &Experiment) -> io::Result<()> {
                 .map_err(|error| io::Error::other(format!("{error:?}")))?;
         }
     }
-    writer.flush()
+    replace(path, &bytes)
 }

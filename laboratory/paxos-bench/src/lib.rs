@@ -110,6 +110,7 @@ mod files;
 mod json;
 
 mod archive;
+mod ownership;
 
 // Comparing with an earlier report, and the command line for users' own protocols.
 mod baseline;
@@ -129,6 +130,7 @@ pub use machine::Machine;
 pub use network::{Network, Region};
 pub use outcome::{Did, Operation, Outcome, Return, Storage, Traffic, Verdict};
 pub use own::OwnLog;
+pub use ownership::{check_replaceable, check_report_directory};
 pub use paths::{PATHS, Unit};
 pub use paxos_kv as kv;
 pub use paxos_messages as messages;

@@ -5,8 +5,8 @@ use std::{error::Error, ffi::OsString, io::Write, path::PathBuf, process::ExitCo
 use clap::Parser;
 
 use crate::{
-    Backend, Contender, Effort, Experiment, Measured, Pulse, Results, changed_points, contender, contenders, facts,
-    report, scenario, scenarios, validity, write,
+    Backend, Contender, Effort, Experiment, Measured, Pulse, Results, changed_points, check_report_directory,
+    contender, contenders, facts, report, scenario, scenarios, validity, write,
 };
 
 /// Compare this program's protocols with others in the simulator, checking each run for correctness
@@ -19,7 +19,7 @@ Examples:
   cargo run --release -- --set length=4s --schedule faults.txt --json
 
 Exit code: 0 every run is valid; 1 a run is void (it failed a check); \
-2 invalid arguments; 4 the report cannot be written.")]
+2 invalid arguments, or the report would replace a file that the benchmark didn't write; 4 the report cannot be written.")]
 struct Flags {
     /// Scenario to run: see `paxos bench list`
     #[arg(default_value = "custom")]
@@ -109,6 +109,10 @@ impl Flags {
         let default_cells = scenario.cells_of(effort, &protocols);
         let warn = |text| _ = writeln!(std::io::stderr(), "{text}");
         let cells = changed_points((scenario, default_cells), &self.changes, self.schedule.as_deref(), &warn)?;
+
+        if let Some(directory) = &self.out {
+            check_report_directory(directory, &[scenario]).map_err(|error| error.to_string())?;
+        }
 
         let options = self.options_to_reproduce();
         let run_count = self.seeds.unwrap_or(default_runs);

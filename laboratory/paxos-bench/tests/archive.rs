@@ -114,12 +114,16 @@ fn results_with_other_settings_are_kept_in_a_separate_file() {
 #[test]
 fn report_from_an_earlier_version_is_moved_aside() {
     let directory = tempfile::tempdir().unwrap();
-    fs::write(directory.path().join("report.json"), "{}").unwrap();
+    let machine_speed = Pulse::take(directory.path());
+    write(directory.path(), &[], &report(&[], Vec::new(), &[]), (&machine_speed, &machine_speed)).unwrap();
+    let old_report = fs::read(directory.path().join("report.json")).unwrap();
     fs::write(directory.path().join("notes.txt"), "mine").unwrap();
+    fs::write(directory.path().join("figures/disk.svg"), "mine").unwrap();
 
     let (_, moved_to) = Archive::open(directory.path()).unwrap();
-    assert_eq!(fs::read_to_string(moved_to.unwrap().join("report.json")).unwrap(), "{}");
+    assert_eq!(fs::read(moved_to.unwrap().join("report.json")).unwrap(), old_report);
     assert!(directory.path().join("notes.txt").exists());
+    assert!(directory.path().join("figures/disk.svg").exists());
     assert!(!directory.path().join("report.json").exists());
 }
 

@@ -50,6 +50,22 @@ fn external_protocol_is_measured_and_checked() {
 }
 
 #[test]
+fn user_program_does_not_measure_if_its_report_would_replace_another_file() {
+    let directory = tempfile::tempdir().unwrap();
+    let manifest = directory.path().join("manifest.json");
+    std::fs::write(&manifest, "{}").unwrap();
+
+    let options = "own --protocols multi --runs 1 --set rate=50 --out".split(' ');
+    let arguments = options.chain(directory.path().to_str()).map(Into::into).collect();
+    let mut stdout = Vec::new();
+    let exit_code = compare_as_asked(&[], "own", arguments, &mut stdout);
+
+    assert_eq!(exit_code, 2.into());
+    assert!(stdout.is_empty());
+    assert_eq!(std::fs::read_to_string(manifest).unwrap(), "{}");
+}
+
+#[test]
 fn user_program_accepts_a_schedule_and_prints_json() {
     let schedule_file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&schedule_file, "500ms power-off-leader").unwrap();

@@ -6,7 +6,7 @@ mod planning;
 mod reports;
 mod summary;
 
-use std::{fs, path::Path, process::ExitCode, sync::atomic::Ordering::Relaxed};
+use std::{fs, io, path::Path, process::ExitCode, sync::atomic::Ordering::Relaxed};
 
 use anyhow::{Context as _, anyhow};
 use paxos_bench::{Claim, Contender, Effort, Experiment, PATHS, SHORT_NAMES, Scenario, contenders, scenarios};
@@ -64,15 +64,18 @@ fn redraw_report(directory: &Path, bare: bool) -> anyhow::Result<()> {
         )
     })?;
 
-    paxos_bench::draw(directory, &report).with_context(|| format!("cannot write to {}", directory.display()))?;
-    if bare {
-        for figure in report.sections.iter().flat_map(|section| &section.figures) {
-            fs::write(directory.join("figures").join(format!("{}-bare.svg", figure.name)), figure.bare_svg())?;
-        }
-    }
+    paxos_bench::draw(directory, &report, bare).map_err(|error| write_error(directory, error))?;
 
     say(directory.join("report.html").display());
     Ok(())
+}
+
+/// Converts an error from writing to `path`. A file that is in the way is a usage error, which is printed here.
+fn write_error(path: &Path, error: io::Error) -> anyhow::Error {
+    if error.kind() == io::ErrorKind::AlreadyExists {
+        return invalid(error).into();
+    }
+    anyhow::Error::new(error).context(format!("cannot write to {}", path.display()))
 }
 
 /// Describes every setting on standard error, then prints the settings of the scenario's first point as JSON.
@@ -134,8 +137,7 @@ fn run_scenarios(flags: &Run) -> anyhow::Result<ExitCode> {
     let plans = plans.collect::<anyhow::Result<Vec<_>>>()?;
 
     let baseline = options.baseline.as_deref().map(Baseline::open).transpose()?;
-    let data_directory = planning::data_directory(options).unwrap_or_else(|| flags.out.clone());
-    let report_directory = ReportDirectory::open(&flags.out, data_directory)?;
+    let report_directory = ReportDirectory::open(&flags.out, &plans, options)?;
 
     let report_path = flags.out.join("report.html");
     if !options.json && plans.len() > 1 {
@@ -263,15 +265,13 @@ fn compare(
         return Err(invalid("--protocols must list at least one protocol").into());
     }
 
-    let planned = plan(scenario, options, Some(&protocols))?;
+    let plans = vec![plan(scenario, options, Some(&protocols))?];
     let baseline = options.baseline.as_deref().map(Baseline::open).transpose()?;
-    let report_directory = out_directory
-        .map(|path| ReportDirectory::open(path, planning::data_directory(options).unwrap_or_else(|| path.to_owned())))
-        .transpose()?;
+    let report_directory = out_directory.map(|path| ReportDirectory::open(path, &plans, options)).transpose()?;
 
     let print_table = |experiment: &Experiment| say(experiment.table(from_sending));
     let Measurements { experiments, was_interrupted, save_result, .. } =
-        measure_scenarios(vec![planned], options, report_directory.as_ref(), baseline.as_ref(), print_table)?;
+        measure_scenarios(plans, options, report_directory.as_ref(), baseline.as_ref(), print_table)?;
 
     if options.json {
         for experiment in &experiments {

@@ -1,10 +1,10 @@
 //! The `paxos bench place` command, which reads the round-trip times between locations and ranks those locations by the
 //! write latency that clients would see if the leader were there.
 
-use std::{fs, process::ExitCode};
+use std::{fs, path::Path, process::ExitCode};
 
 use anyhow::Context as _;
-use paxos_bench::{Placement, Region, RoundTrips, Selection, placement_figure, placements};
+use paxos_bench::{Placement, Region, RoundTrips, Selection, check_replaceable, placement_figure, placements};
 use paxos_quick::{
     checks::counted,
     flags::bench::Place,
@@ -13,7 +13,7 @@ use paxos_quick::{
 use paxos_text::{MAX_TEXT, read_file};
 use serde_json::json;
 
-use super::NAMES_ARE_VALIDATED;
+use super::{NAMES_ARE_VALIDATED, write_error};
 
 /// Ranks the leader's possible locations, writes the figure, and prints the ranking as a table or as JSON.
 pub(super) fn run(flags: &Place) -> anyhow::Result<ExitCode> {
@@ -33,12 +33,17 @@ pub(super) fn run(flags: &Place) -> anyhow::Result<ExitCode> {
         return Err(invalid(message).into());
     }
 
+    let figure_file = flags.figure.as_deref().unwrap_or(Path::new(DEFAULT_FIGURE_FILE));
     let overwrites_input =
-        flags.figure.canonicalize().is_ok_and(|output| flags.file.canonicalize().is_ok_and(|input| input == output));
+        figure_file.canonicalize().is_ok_and(|output| flags.file.canonicalize().is_ok_and(|input| input == output));
     if overwrites_input {
         let message =
             format!("the figure would overwrite the input file {file}\nhelp: specify another file with --out");
         return Err(invalid(message).into());
+    }
+
+    if flags.figure.is_none() {
+        check_replaceable(figure_file).map_err(|error| write_error(figure_file, error))?;
     }
 
     for warning in &warnings {
@@ -57,10 +62,10 @@ pub(super) fn run(flags: &Place) -> anyhow::Result<ExitCode> {
     }
 
     let svg = if flags.bare { figure.bare_svg() } else { figure.svg() };
-    fs::write(&flags.figure, svg).with_context(|| format!("cannot write {}", flags.figure.display()))?;
+    fs::write(figure_file, svg).with_context(|| format!("cannot write {}", figure_file.display()))?;
 
     if flags.json {
-        let figure = flags.figure.display().to_string();
+        let figure = figure_file.display().to_string();
         let nodes = region_names(&nodes);
         let clients = region_names(&clients);
         say(json!({
@@ -82,7 +87,7 @@ pub(super) fn run(flags: &Place) -> anyhow::Result<ExitCode> {
         say(format!(
             "\nMean latency is lowest with the leader in {}. Wrote the figure to {}.",
             ranking[0].leader,
-            flags.figure.display()
+            figure_file.display()
         ));
     }
     Ok(ExitCode::SUCCESS)
@@ -118,3 +123,4 @@ fn print_ranking(ranking: &[Placement], client_locations: &[&str]) {
 }
 
 const MAX_NODES: usize = 15;
+const DEFAULT_FIGURE_FILE: &str = "place.svg";

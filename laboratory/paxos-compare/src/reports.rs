@@ -4,12 +4,19 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use paxos_bench::{
-    Archive, Claim, Difference, Experiment, Measured, Pulse, Shown, changes, completion, report, validity,
+    Archive, Claim, Difference, Experiment, Measured, Pulse, Shown, changes, check_report_directory, completion,
+    report, validity,
 };
-use paxos_quick::output::{on_stderr, say};
+use paxos_quick::{
+    flags::bench::ScenarioOptions,
+    output::{invalid, on_stderr, say},
+};
 use serde_json::{Value, json};
 
-use super::planning::Plan;
+use super::{
+    planning::{self, Plan},
+    write_error,
+};
 
 /// The minimum width of the column with the row names, in characters.
 const MIN_NAME_WIDTH: usize = 44;
@@ -26,9 +33,20 @@ pub(super) struct ReportDirectory {
 }
 
 impl ReportDirectory {
-    /// Opens or creates the report directory, and measures the machine's speed for comparison after the runs.
-    pub(super) fn open(directory: &Path, data_directory: PathBuf) -> anyhow::Result<Self> {
+    /// Opens or creates the directory for the report of `plans`, and measures the machine's speed for comparison after
+    /// the runs. Fails if the report would change the baseline, or a file that the benchmark didn't write.
+    pub(super) fn open(directory: &Path, plans: &[Plan], options: &ScenarioOptions) -> anyhow::Result<Self> {
         std::fs::create_dir_all(directory).with_context(|| format!("cannot create {}", directory.display()))?;
+        if let Some(baseline) = &options.baseline
+            && is_same_directory(&baseline.join("results"), &directory.join("results"))
+        {
+            let problem =
+                format!("cannot write the report to {}, because it would change the baseline", directory.display());
+            return Err(invalid(format_args!("{problem}\nhelp: specify another directory with --out")).into());
+        }
+        let scenarios: Vec<_> = plans.iter().map(|(scenario, _)| *scenario).collect();
+        check_report_directory(directory, &scenarios).map_err(|error| write_error(directory, error))?;
+
         let opened = Archive::open(directory);
         let (archive, moved_to) = opened.with_context(|| format!("cannot write to {}", directory.display()))?;
         if let Some(moved_to) = moved_to {
@@ -38,6 +56,7 @@ impl ReportDirectory {
             ));
         }
 
+        let data_directory = planning::data_directory(options).unwrap_or_else(|| directory.to_owned());
         let speed_before = Pulse::take(&data_directory);
         Ok(Self { path: directory.to_owned(), archive, data_directory, speed_before })
     }
@@ -48,8 +67,8 @@ impl ReportDirectory {
     /// The report lists the `remaining` scenarios as unfinished, because the command may be killed before it runs them.
     pub(super) fn write_report(&self, current: &[Experiment], remaining: &[Plan]) -> anyhow::Result<Vec<Claim>> {
         let speed_after = Pulse::take(&self.data_directory);
-        let write_error = || format!("cannot write to {}", self.path.display());
-        let _lock = self.archive.lock().with_context(write_error)?;
+        let context = || format!("cannot write to {}", self.path.display());
+        let _lock = self.archive.lock().with_context(context)?;
         let saved_experiments = self.archive.all(warn_unreadable);
 
         let mut requested = current.to_vec();
@@ -85,9 +104,13 @@ impl ReportDirectory {
         }
 
         paxos_bench::write(&self.path, &saved_experiments, &report, (&self.speed_before, &speed_after))
-            .with_context(write_error)?;
+            .with_context(context)?;
         Ok(conditions)
     }
+}
+
+fn is_same_directory(first: &Path, second: &Path) -> bool {
+    matches!((first.canonicalize(), second.canonicalize()), (Ok(first), Ok(second)) if first == second)
 }
 
 /// Warns that a results file can't be read, for example because another version wrote it.
@@ -95,8 +118,7 @@ fn warn_unreadable(file: &Path, error: std::io::Error) {
     on_stderr(format_args!("Skipping the results in {}, which cannot be read: {error}", file.display()));
 }
 
-/// The results of an earlier report, for comparison. They are read before anything is written, because the new report
-/// may go to the same directory.
+/// The results of an earlier report, for comparison.
 pub(super) struct Baseline {
     directory: PathBuf,
     results: Vec<Experiment>,

@@ -7,7 +7,7 @@ use paxos_bench::{
     Arrivals, Fault, MILLISECOND, Outcome, Processes, Setting, Storage, Traffic, Workload, contender, contenders,
 };
 
-use crate::support::processes_mentioning;
+use crate::{local::transcript::run_transcript, support::processes_mentioning};
 
 /// Benchmarks the contender called `name`, and asserts that the run was correct and cleaned up after itself.
 fn run_and_verify(directory: &Path, name: &str, setting: &Setting) -> Outcome {
@@ -73,6 +73,12 @@ fn killing_the_leader_loses_no_writes() {
     response_times.sort_unstable();
     let longest_gap = response_times.windows(2).map(|pair| pair[1] - pair[0]).max().expect("answers");
     assert!(longest_gap > Setting::default().timing.heartbeat, "there is no leader until a timer fires: {longest_gap}");
+}
+
+#[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
+fn files_that_the_benchmark_did_not_write_are_left_alone() {
+    run_transcript("bench_files");
 }
 
 #[test]

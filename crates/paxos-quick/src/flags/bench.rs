@@ -3,7 +3,7 @@
 //! A *scenario* is a named experiment, and a *data point* is one combination of its settings. The doc comments on the
 //! flags are their `--help` text.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand, ValueEnum};
 use paxos_server::args::listed;
@@ -73,7 +73,8 @@ const REPORT_HELP: &str = "\
 Examples:
   cargo paxos bench report paxos-bench
 
-Exit code: 0 the report was written; 4 the directory contains no report, or the report could not be written.";
+Exit code: 0 the report was written; 2 it would replace a file that `bench` didn't write; 4 the directory contains no \
+report, or the report could not be written.";
 
 const REPRODUCE_HELP: &str = "\
 Examples:
@@ -181,9 +182,9 @@ pub struct Place {
     /// Leader-based protocol to use
     #[arg(long, default_value = "multi", value_name = "PROTOCOL", value_parser = name_parser("protocol"))]
     pub protocol: String,
-    /// File to write the SVG figure to
-    #[arg(long = "out", alias = "figure", default_value = "place.svg", value_name = "FILE")]
-    pub figure: PathBuf,
+    /// File to write the SVG figure to [default: place.svg, unless it holds something other than an earlier figure]
+    #[arg(long = "out", alias = "figure", value_name = "FILE")]
+    pub figure: Option<PathBuf>,
     /// Draw the figure without its title and notes, for use in a paper
     #[arg(long)]
     pub bare: bool,
@@ -204,7 +205,8 @@ pub struct Run {
     // An element is `None` if it was left empty, as after a trailing comma.
     #[arg(long, alias = "protocol", value_delimiter = ',', value_name = "NAMES", value_parser = listed(name_parser("protocol")))]
     pub protocols: Option<Vec<Option<String>>>,
-    /// Directory for the report. It is created if it does not exist
+    /// Directory for the report. It is created if it does not exist. Files that `bench` didn't write are never
+    /// replaced
     #[arg(long, default_value = "paxos-bench", value_name = "DIR")]
     pub out: PathBuf,
 }
@@ -237,7 +239,7 @@ pub struct ScenarioOptions {
     /// `2s slow-disk 3 10`, `1s loss 1 2 5%`, `1s delay 1 2 20ms`
     #[arg(long = "schedule", alias = "faults", value_name = "FILE")]
     pub faults: Option<PathBuf>,
-    /// Compare each data point with the earlier report in this directory
+    /// Compare each data point with the earlier report in this directory, which must differ from the one for --out
     #[arg(long, value_name = "DIR")]
     pub baseline: Option<PathBuf>,
     /// Print the results as one JSON object
@@ -281,7 +283,11 @@ impl Bench {
                 ));
             }
             BenchCommand::Place(place)
-                if place.figure.extension().is_some_and(|extension| !extension.eq_ignore_ascii_case("svg")) =>
+                if place
+                    .figure
+                    .as_deref()
+                    .and_then(Path::extension)
+                    .is_some_and(|extension| !extension.eq_ignore_ascii_case("svg")) =>
             {
                 return Err("the figure is written as SVG, so the file name given to --out must end in .svg".to_owned());
             }
