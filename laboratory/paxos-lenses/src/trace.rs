@@ -2,61 +2,60 @@
 //! to another format, such as a diagram, a Rust test or a trace for Lamport's TLA+ specification. `paxos torture`
 //! checks its nodes' recordings with the same code.
 
+mod input;
+mod output_file;
+
 use std::{
-    fs::{self, File},
-    io::BufReader,
+    fs,
     path::{Path, PathBuf},
     process::ExitCode,
 };
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, bail, ensure};
 use paxos_judge::{TraceVerdict, judge_trace};
 use paxos_quick::{
     checks::counted,
     flags::trace::{NO_TRACES_ERROR, OutputFormat, TraceCommand, supports_traces},
-    output::{self, invalid, on_stderr},
-    replay::{HELD_MESSAGE, invariant_note, is_disk_script, with_failed_command},
+    output::{self, UNDECIDED, invalid, on_stderr},
+    replay::{HELD_MESSAGE, invariant_note, with_failed_command},
     worlds::{ProcessSpec, WorldTask},
 };
 use paxos_quorums::Quorums;
 use paxos_sim::{
-    Diagram, Header, Invariant, Script, ScriptError, Scriptable, SlotVoters, Trace, Watch, World, write_path,
+    Diagram, Happening, Header, Invariant, Script, Scriptable, SlotVoters, Trace, Watch, World, write_path,
 };
-use paxos_text::{MAX_TEXT, json_lines, read_file};
-use paxos_trace::{Mermaid, Recorder, Run, SpaceTime, replay_first, rust_test};
+use paxos_text::{LineError, MAX_TEXT};
+use paxos_trace::{Mermaid, Recorder, ReplayError, SpaceTime, replay_first, rust_test};
 use serde::{Serialize, de::DeserializeOwned};
 
 use paxos_play::worlds::run_in_world;
 
-/// The command's input: one or more recorded runs, or a single script.
-enum Input {
-    Runs(Vec<Run>),
-    Script(Script),
-}
+use crate::reporting::check_writable;
+use input::{Input, MAX_RECORDED_BYTES, Source};
 
 /// Converts the input, writes the output and reports any violated invariants.
 pub(crate) fn run(flags: &TraceCommand) -> anyhow::Result<ExitCode> {
-    let input = read_input(flags).map_err(invalid)?;
-    let header = match &input {
-        Input::Runs(runs) => runs[0].header.clone(),
-        Input::Script(script) => script.header.clone(),
-    };
-
-    let file_names: Vec<_> = flags.files.iter().map(|file| file_name(file)).collect();
-    let description = format!("Converted from {}.", file_names.join(", "));
-    let format = flags.to;
+    let Input { source, header, is_private } = Input::open(flags, MAX_RECORDED_BYTES).map_err(invalid)?;
     let header = Header { expect: None, ..header };
     check_convertible(flags, &header)?;
+    check_writable(&[flags.output.as_deref()])?;
 
     let first_file = flags.files[0].display();
-    let max_steps = flags.first.map_or(usize::MAX, |steps| steps as usize);
-    let conversion =
-        Conversion { format, header: &header, input, description, max_steps, use_correct_protocol: flags.correct };
-    let result = run_in_world(&header, flags.correct, conversion);
-    let converted = result.map_err(|error| invalid(format_args!("{first_file}: {error}")))??;
+    let result = run_in_world(&header, flags.correct, Conversion { flags, header: &header, source });
+    let converted = match result.map_err(|error| invalid(format_args!("{first_file}: {error}")))? {
+        Ok(Some(converted)) => converted,
+        Ok(None) => {
+            on_stderr("undecided: the run has no steps, so nothing was checked or written");
+            return Ok(ExitCode::from(UNDECIDED));
+        }
+        Err(error) => match describe_unreadable_run(&error, &flags.files) {
+            Some(problem) => return Err(invalid(problem).into()),
+            None => return Err(error),
+        },
+    };
 
     match &flags.output {
-        Some(file) => fs::write(file, &converted.output).with_context(|| format!("cannot write {}", file.display()))?,
+        Some(file) => output_file::write(file, &converted.output, is_private)?,
         None => output::write(&converted.output).context("cannot write to standard output")?,
     }
 
@@ -77,7 +76,7 @@ pub(crate) fn run(flags: &TraceCommand) -> anyhow::Result<ExitCode> {
 
 /// Rejects the combinations of input and output format that can't be converted.
 fn check_convertible(flags: &TraceCommand, header: &Header) -> anyhow::Result<()> {
-    let format = flags.to;
+    let format = flags.format();
     let first_file = flags.files[0].display();
     let members = header.quorums.members();
 
@@ -126,28 +125,20 @@ pub(crate) fn check_recorded_runs(
     let total_bytes: u64 =
         run_files.iter().filter_map(|file| fs::metadata(file).ok()).map(|metadata| metadata.len()).sum();
 
-    let flags = TraceCommand { files: run_files, correct: false, to: OutputFormat::Tla, output: None, first: None };
-    let input = read_input(&flags).map_err(anyhow::Error::msg)?;
-    let Input::Runs(runs) = &input else { bail!("expected a node's recorded run, but found a script") };
+    // `torture` limits the size of the recordings itself.
+    let max_bytes = u64::MAX;
+    let mut flags = TraceCommand { files: run_files, correct: false, to: None, output: None, first: None };
+    let Input { source, header, is_private } = Input::open(&flags, max_bytes).map_err(anyhow::Error::msg)?;
 
-    let header = runs[0].header.clone();
     let format = if supports_traces(&header.protocol) { OutputFormat::Tla } else { OutputFormat::Nothing };
-    let conversion = Conversion {
-        format,
-        header: &header,
-        input,
-        description: String::new(),
-        max_steps: usize::MAX,
-        use_correct_protocol: false,
-    };
-    let result = run_in_world(&header, conversion.use_correct_protocol, conversion);
-    let Converted { output, step_count, violated_invariants: violated } = result.map_err(anyhow::Error::msg)??;
-    let step_count = step_count.context("a recorded run consists of steps")?;
+    flags.to = Some(format);
+    let result = run_in_world(&header, flags.correct, Conversion { flags: &flags, header: &header, source });
+    let converted = result.map_err(anyhow::Error::msg)??.context("the recordings have no steps")?;
+    let Converted { output, step_count, violated_invariants: violated } = converted;
+    let step_count = step_count.context("expected a node's recorded run, but found a script")?;
 
     if format == OutputFormat::Tla {
-        let trace_file = directory.join(TRACE_FILE_NAME);
-        *save_result =
-            fs::write(&trace_file, &output).with_context(|| format!("cannot write {}", trace_file.display()));
+        *save_result = output_file::write(&directory.join(TRACE_FILE_NAME), &output, is_private);
     }
     if !violated.is_empty() {
         let names: Vec<_> = violated.iter().map(ToString::to_string).collect();
@@ -169,55 +160,11 @@ pub(crate) fn check_recorded_runs(
 /// The file for the nodes' messages, which uses the `paxos-trace/1` format.
 const TRACE_FILE_NAME: &str = "trace.ndjson";
 
-/// Reads the input files, and checks that the flags apply to their kind.
-fn read_input(flags: &TraceCommand) -> Result<Input, String> {
-    let mut runs = Vec::new();
-    for path in &flags.files {
-        let with_path = |error: &dyn std::fmt::Display| format!("{}: {error}", path.display());
-        let cannot_read = |error: std::io::Error| format!("cannot read {}: {error}", path.display());
-
-        if is_script(path).map_err(cannot_read)? {
-            let text = read_file(path, MAX_TEXT).map_err(cannot_read)?;
-            let explain_parse_error = |error: ScriptError| {
-                if is_disk_script(&text) {
-                    let help = format!("help: replay it with `{} run`", output::called());
-                    with_path(&format!(
-                        "cannot convert a script that describes a single disk (`protocol store`)\n{help}"
-                    ))
-                } else {
-                    let help = "help: to record a run, pass --record to `sim` or `cluster`";
-                    with_path(&format!("neither a recorded run nor a script: {error}\n{help}"))
-                }
-            };
-            let script = Script::parse(&text).map_err(explain_parse_error)?;
-
-            return if flags.files.len() > 1 {
-                Err(with_path(&"a script must be the only input file"))
-            } else if flags.first.is_some() {
-                Err(with_path(&"--steps works only with recorded runs, but this file is a script"))
-            } else if script.has_commands() {
-                Ok(Input::Script(script))
-            } else {
-                Err(with_path(&"the script has no commands"))
-            };
-        }
-
-        if flags.correct {
-            return Err(with_path(&"--correct works only with a script, but this file is a recorded run"));
-        }
-        let file = File::open(path).map_err(cannot_read)?;
-        runs.push(Run::read(BufReader::new(file)).map_err(|error| with_path(&error))?);
-    }
-    Ok(Input::Runs(runs))
-}
-
-/// Whether the file is a script rather than a recorded run, whose first line is JSON.
-fn is_script(path: &Path) -> std::io::Result<bool> {
-    Ok(match json_lines(BufReader::new(File::open(path)?)).next() {
-        Some(Ok((_, first_line))) => !first_line.starts_with(b"{"),
-        Some(Err(_)) => true,
-        None => false,
-    })
+/// If `error` is about a line that can't be read or parsed, describes it with the name of its file.
+fn describe_unreadable_run(error: &anyhow::Error, files: &[PathBuf]) -> Option<String> {
+    let ReplayError { line, what, unreadable_run, .. } = error.downcast_ref()?;
+    let file = files[(*unreadable_run)?].display();
+    Some(format!("{file}: {}", LineError { line: *line, what: what.clone() }))
 }
 
 /// The warning for a diagram that is so long that Mermaid would show an error in its place.
@@ -233,15 +180,9 @@ fn file_name(path: &Path) -> String {
 
 /// A task that replays the input in a simulated cluster (a [`World`]) and produces output in the requested format.
 struct Conversion<'a> {
-    format: OutputFormat,
+    flags: &'a TraceCommand,
     header: &'a Header,
-    input: Input,
-    /// The opening comment for a generated script or test.
-    description: String,
-    /// How many steps of a recorded run to replay.
-    max_steps: usize,
-    /// Whether to replay a mutant's script with the correct protocol instead of the deliberately broken one.
-    use_correct_protocol: bool,
+    source: Source,
 }
 
 /// The result of a [`Conversion`].
@@ -253,9 +194,10 @@ struct Converted {
 }
 
 impl WorldTask for Conversion<'_> {
-    type Output = anyhow::Result<Converted>;
+    /// `None` if the run has no steps.
+    type Output = anyhow::Result<Option<Converted>>;
 
-    fn run<P>(self, new_world: impl Fn() -> World<P>, spec: &ProcessSpec) -> anyhow::Result<Converted>
+    fn run<P>(self, new_world: impl Fn() -> World<P>, spec: &ProcessSpec) -> Self::Output
     where
         P: Scriptable<Message: Serialize + DeserializeOwned>,
     {
@@ -264,9 +206,9 @@ impl WorldTask for Conversion<'_> {
         let members = quorums.members();
 
         // Most formats are produced by an observer that watches the replay.
-        let (converted, output) = match self.format {
+        let (converted, output) = match self.flags.format() {
             OutputFormat::Text => {
-                let colours = paxos_server::logging::colours(&std::io::stdout());
+                let colours = self.flags.output.is_none() && paxos_server::logging::colours(&std::io::stdout());
                 let mut diagram = Diagram::new(members, colours);
                 (self.replay(&new_world, spec, &mut diagram)?, diagram.text().into())
             }
@@ -290,7 +232,7 @@ impl WorldTask for Conversion<'_> {
                     }
                 };
                 let converted = self.replay(&new_world, spec, &mut diagram)?;
-                for invariant in &converted.violated_invariants {
+                for invariant in converted.iter().flat_map(|converted| &converted.violated_invariants) {
                     diagram.violates(invariant.name());
                 }
                 (converted, diagram.finish().into())
@@ -305,8 +247,8 @@ impl WorldTask for Conversion<'_> {
             }
             OutputFormat::Nothing | OutputFormat::Script => return self.replay(&new_world, spec, &mut ()),
             OutputFormat::Test => {
-                let converted = self.replay(&new_world, spec, &mut ())?;
-                let description = format!("{}\n\nWritten by `paxos trace --format test`.", self.description);
+                let description = format!("{}\n\nWritten by `paxos trace --format test`.", self.description());
+                let Some(converted) = self.replay(&new_world, spec, &mut ())? else { return Ok(None) };
                 let script = str::from_utf8(&converted.output)?;
                 let text = rust_test(
                     &description,
@@ -316,60 +258,96 @@ impl WorldTask for Conversion<'_> {
                     &spec.constructor,
                     spec.invariants_expression,
                 );
-                (converted, text.into())
+                (Some(converted), text.into())
             }
         };
-        Ok(Converted { output, ..converted })
+        Ok(converted.map(|converted| Converted { output, ..converted }))
     }
 }
 
 impl Conversion<'_> {
-    /// Replays the input while `observer` watches. If the format needs a script, the result's `output` is that script,
-    /// with each command annotated with its effects.
+    /// Returns the opening comment for a generated script or test.
+    fn description(&self) -> String {
+        let file_names: Vec<_> = self.flags.files.iter().map(|file| file_name(file)).collect();
+        format!("Converted from {}.", file_names.join(", "))
+    }
+
+    /// Replays the input while `observer` watches, and returns `None` if it has no steps. If the format needs a script,
+    /// the result's `output` is that script, with each command annotated with its effects.
     fn replay<P>(
-        &self,
+        self,
         new_world: &impl Fn() -> World<P>,
         spec: &ProcessSpec,
         observer: &mut dyn Watch<P>,
-    ) -> anyhow::Result<Converted>
+    ) -> anyhow::Result<Option<Converted>>
     where
         P: Scriptable<Message: Serialize + DeserializeOwned>,
     {
-        let runs = match &self.input {
-            Input::Script(script) => {
-                let corrected = self.use_correct_protocol.then(|| script.corrected(new_world()));
-                let script = corrected.as_ref().unwrap_or(script);
-                let replayed = script.replay_judged(new_world(), &spec.invariants, observer);
-                let replayed = replayed.map_err(|error| with_failed_command(script, error))?;
+        let description = self.description();
+        let needs_script = matches!(self.flags.format(), OutputFormat::Script | OutputFormat::Test);
+
+        let runs = match self.source {
+            Source::Script(script) => {
+                let script = if self.flags.correct { script.corrected(new_world()) } else { script };
+
+                // A command such as `stabilize` can be executed without taking any step.
+                let mut has_steps = false;
+                let mut watch = |happening: Happening<'_, P>| {
+                    has_steps = true;
+                    observer.see(happening);
+                };
+                let replayed = script.replay_judged(new_world(), &spec.invariants, &mut watch);
+                let replayed = replayed.map_err(|error| with_failed_command(&script, error))?;
+                if needs_script {
+                    parse_generated_script(&replayed.text, "shorten the script, or choose another format")?;
+                }
+
                 let violated = replayed.violated.iter().map(|(invariant, _)| *invariant).collect();
-                return Ok(Converted { output: replayed.text.into(), step_count: None, violated_invariants: violated });
+                let output = replayed.text.into();
+                return Ok(has_steps.then_some(Converted { output, step_count: None, violated_invariants: violated }));
             }
-            Input::Runs(runs) => runs,
+            Source::Runs(runs) => runs,
         };
 
-        let replayed = replay_first(self.max_steps, runs, new_world(), observer)?;
+        let max_steps = self.flags.first.map_or(usize::MAX, |steps| steps as usize);
+        let replayed = replay_first(max_steps, runs, new_world(), observer)?;
+        if replayed.choices.is_empty() {
+            return Ok(None);
+        }
         let is_violated = |invariant: &Invariant| replayed.world.violated(&[*invariant]).is_some();
         let violated: Vec<Invariant> = spec.invariants.iter().copied().filter(is_violated).collect();
 
         let mut script_text = String::new();
-        if matches!(self.format, OutputFormat::Script | OutputFormat::Test) {
+        if needs_script {
+            let advice = "use --steps to convert only the start of the run";
             let header = Header { expect: violated.first().copied(), ..self.header.clone() };
-            let unannotated = write_path(&header, &self.description, new_world(), &replayed.choices);
-            let script = Script::parse(&unannotated)
-                .context("cannot convert the run to a script (if it is too long, use --steps to shorten it)")?;
+            let unannotated = write_path(&header, &description, new_world(), &replayed.choices);
+            let script = parse_generated_script(&unannotated, advice)?;
 
             let script_replay = script.replay_judged(new_world(), &spec.invariants, &mut ())?;
             if script_replay.world != replayed.world {
                 bail!("the generated script doesn't reproduce the run\nnote: this is a bug, so please report it");
             }
+            parse_generated_script(&script_replay.text, advice)?;
             script_text = script_replay.text;
         }
-        Ok(Converted {
+        Ok(Some(Converted {
             output: script_text.into(),
             step_count: Some(replayed.choices.len()),
             violated_invariants: violated,
-        })
+        }))
     }
+}
+
+/// Parses a generated script as `paxos run` would, so that a script that it would refuse is never written. `advice`
+/// says how to get a shorter one.
+fn parse_generated_script(text: &str, advice: &str) -> anyhow::Result<Script> {
+    ensure!(
+        text.len() as u64 <= MAX_TEXT,
+        "cannot convert the run to a script: it would be longer than {} MiB, so it could not be replayed\nhelp: {advice}",
+        MAX_TEXT >> 20
+    );
+    Script::parse(text).context("cannot convert the run to a script")
 }
 
 #[cfg(test)]

@@ -18,7 +18,7 @@
 //! Read the source in this order:
 //!
 //! 1. [`Recorder`] writes a run to a file.
-//! 2. [`Run`] reads the file.
+//! 2. [`Run`] reads the whole file, and [`RunReader`] reads it as the replay proceeds.
 //! 3. [`replay`] replays the run in a simulated cluster.
 //! 4. [`Mermaid`], [`SpaceTime`] and [`rust_test`] turn a run into diagrams and tests.
 //!
@@ -69,7 +69,7 @@ pub use paxos_sim::Recorder;
 #[cfg(feature = "files")]
 pub use replay::{ReplayError, Replayed, replay, replay_first};
 #[cfg(feature = "files")]
-pub use run::{Input, InputKind, ReadError, Run};
+pub use run::{Input, InputKind, ReadError, Run, RunReader};
 pub use space_time::SpaceTime;
 #[cfg(feature = "files")]
 pub use test_generator::rust_test;

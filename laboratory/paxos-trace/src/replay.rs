@@ -19,9 +19,10 @@ use std::{
 
 use paxos_process::NodeId;
 use paxos_sim::{Choice, ChoiceOf, Happening, Loopback, Packet, Scriptable, Watch, World};
-use serde::{Deserialize as _, de::DeserializeOwned};
+use paxos_text::json_problem;
+use serde::{Deserialize, de::DeserializeOwned};
 
-use crate::{Input, InputKind, Run};
+use crate::{Input, InputKind, ReadError, Run, RunReader};
 
 /// The result of a successful replay.
 #[derive(Clone, Debug)]
@@ -42,6 +43,8 @@ pub struct ReplayError {
     pub line: usize,
     /// A description of the problem.
     pub what: String,
+    /// If the problem is a line that can't be read or parsed, the index of its recording.
+    pub unreadable_run: Option<usize>,
 }
 
 impl fmt::Display for ReplayError {
@@ -69,24 +72,24 @@ pub fn replay<P>(runs: &[Run], world: World<P>, watch: &mut dyn Watch<P>) -> Res
 where
     P: Scriptable<Message: DeserializeOwned>,
 {
-    replay_first(usize::MAX, runs, world, watch)
+    replay_first(usize::MAX, runs.iter().map(Run::reader).collect(), world, watch)
 }
 
-/// Like [`replay`], but stops after the line that brings the number of choices to at least `max_choices`.
+/// Like [`replay`], but stops after the line that brings the number of choices to at least `max_choices`. The rest
+/// of the recordings isn't read, except for a short way ahead in those of real nodes.
 ///
 /// # Errors
 ///
-/// Fails in the same cases as [`replay`].
+/// Fails in the same cases as [`replay`], and if the replay reaches a line that is invalid.
 pub fn replay_first<P: Scriptable<Message: DeserializeOwned>>(
     max_choices: usize,
-    runs: &[Run],
+    runs: Vec<RunReader<'_>>,
     world: World<P>,
     watch: &mut dyn Watch<P>,
 ) -> Result<Replayed<P>, ReplayError> {
-    check_mergeable(runs)?;
+    check_mergeable(&runs)?;
 
-    let new_cursor = |run| Cursor { run, position: 0, next_packet: None, is_blocked: false };
-    let mut cursors: Vec<Cursor<'_, P>> = runs.iter().map(new_cursor).collect();
+    let mut cursors: Vec<Cursor<'_, P>> = runs.into_iter().map(Cursor::new).collect();
     let mut cluster = Cluster {
         world,
         choices: Vec::new(),
@@ -97,7 +100,10 @@ pub fn replay_first<P: Scriptable<Message: DeserializeOwned>>(
     };
 
     while cluster.choices.len() < max_choices {
-        for cursor in &mut cursors {
+        for (index, cursor) in cursors.iter_mut().enumerate() {
+            if let Err(ReadError { line, what }) = cursor.read_ahead() {
+                return Err(ReplayError { node: cursor.run.node, line, what, unreadable_run: Some(index) });
+            }
             cursor.prepare_next_input(&cluster)?;
         }
         let unfinished_indices = (0..cursors.len()).filter(|index| cursors[*index].peek().is_some());
@@ -111,7 +117,7 @@ pub fn replay_first<P: Scriptable<Message: DeserializeOwned>>(
 
         let cursor = &mut cursors[earliest];
         cursor.replay_next_input(&mut cluster, watch).map_err(|reason| cursor.error(reason))?;
-        cursor.position += 1;
+        cursor.upcoming.pop_front();
         cursor.next_packet = None;
     }
 
@@ -132,7 +138,7 @@ fn find_permanently_blocked<'a, 'run, P: Scriptable<Message: DeserializeOwned>>(
 }
 
 /// Checks that there is either a single recording, or several from different nodes of the same cluster.
-fn check_mergeable(runs: &[Run]) -> Result<(), ReplayError> {
+fn check_mergeable(runs: &[RunReader<'_>]) -> Result<(), ReplayError> {
     let nodes: BTreeSet<NodeId> = runs.iter().filter_map(|run| run.node).collect();
     let reason = match runs {
         [] => "there are no runs to replay",
@@ -145,18 +151,29 @@ fn check_mergeable(runs: &[Run]) -> Result<(), ReplayError> {
         }
         _ => return Ok(()),
     };
-    Err(ReplayError { node: None, line: 0, what: reason.to_owned() })
+    Err(ReplayError { node: None, line: 0, what: reason.to_owned(), unreadable_run: None })
 }
 
 /// A recording, and how far it has been replayed.
 struct Cursor<'a, P: Scriptable> {
-    run: &'a Run,
-    /// The index of the next input to replay.
-    position: usize,
+    run: RunReader<'a>,
+    /// The inputs that have been read but not replayed yet. See [`read_ahead`](Self::read_ahead).
+    upcoming: VecDeque<Input>,
+    /// How the recording ends after `upcoming`, or `None` if it may have more inputs.
+    end: Option<Result<(), ReadError>>,
     /// The message in the next input, if it has one, once it has been decoded.
     next_packet: Option<Packet<P::Message>>,
     /// Whether the next input has to wait, because it receives a message that isn't in flight yet.
     is_blocked: bool,
+}
+
+/// The maximum number of a real node's inputs that are read before they are replayed.
+const MAX_UPCOMING_INPUTS: usize = 10_000;
+
+/// The part of a line that depends on the protocol.
+#[derive(Deserialize)]
+struct MessageLine<M> {
+    message: M,
 }
 
 /// What the replay tracks about a node in order to compare it with the recording.
@@ -190,8 +207,45 @@ struct Cluster<P: Scriptable> {
 }
 
 impl<'a, P: Scriptable<Message: DeserializeOwned>> Cursor<'a, P> {
-    fn peek(&self) -> Option<&'a Input> {
-        self.run.inputs.get(self.position)
+    const fn new(run: RunReader<'a>) -> Self {
+        Self { run, upcoming: VecDeque::new(), end: None, next_packet: None, is_blocked: false }
+    }
+
+    fn peek(&self) -> Option<&Input> {
+        self.upcoming.front()
+    }
+
+    /// Reads the next input. For a real node, it also reads on to the following start, sync or checkpoint, which
+    /// [`sync_surviving_records`](Self::sync_surviving_records) needs. An invalid line is an error only once all the
+    /// inputs before it have been replayed.
+    fn read_ahead(&mut self) -> Result<(), ReadError> {
+        let max_inputs = if self.run.node.is_some() { MAX_UPCOMING_INPUTS } else { 1 };
+        while self.end.is_none() && self.upcoming.len() < max_inputs && self.following_disk_event().is_none() {
+            match self.run.inputs.next() {
+                Some(Ok(input)) => self.upcoming.push_back(input),
+                Some(Err(error)) => self.end = Some(Err(error)),
+                None => self.end = Some(Ok(())),
+            }
+        }
+
+        match &self.end {
+            Some(Err(error)) if self.upcoming.is_empty() => Err(error.clone()),
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the first start, sync or checkpoint after the next input, if it has been read. Reading stops at such an
+    /// event, so only the last input can be one.
+    fn following_disk_event(&self) -> Option<&InputKind> {
+        let kind = &self.upcoming.back()?.kind;
+        let is_disk_event = matches!(
+            kind,
+            InputKind::Start { .. }
+                | InputKind::Synced
+                | InputKind::Checkpointing { .. }
+                | InputKind::Checkpoint { .. }
+        );
+        (is_disk_event && self.upcoming.len() > 1).then_some(kind)
     }
 
     /// The key that decides which recording goes next: unblocked ones come first, ordered by their next timestamp.
@@ -200,25 +254,27 @@ impl<'a, P: Scriptable<Message: DeserializeOwned>> Cursor<'a, P> {
     }
 
     fn error(&self, reason: String) -> ReplayError {
-        ReplayError { node: self.run.node, line: self.peek().map_or(0, |input| input.line), what: reason }
+        let line = self.peek().map_or(0, |input| input.line);
+        ReplayError { node: self.run.node, line, what: reason, unreadable_run: None }
     }
 
     /// Decodes the message in the next input, if there is one, and updates `is_blocked` according to whether that
     /// message is in flight.
     fn prepare_next_input(&mut self, cluster: &Cluster<P>) -> Result<(), ReplayError> {
         self.is_blocked = false;
-        let Some(input) = self.peek() else { return Ok(()) };
-        let (from, message) = match &input.kind {
+        let Some(input) = self.upcoming.front() else { return Ok(()) };
+        let (from, json) = match &input.kind {
             InputKind::Receive { from, .. } if *from == input.node && cluster.has_immediate_loopback() => return Ok(()),
-            InputKind::Receive { from, message }
-            | InputKind::Dropped { from, message }
-            | InputKind::Duplicated { from, message } => (*from, message),
+            InputKind::Receive { from, json }
+            | InputKind::Dropped { from, json }
+            | InputKind::Duplicated { from, json } => (*from, json),
             _ => return Ok(()),
         };
 
         if self.next_packet.is_none() {
-            let message = P::Message::deserialize(message)
-                .map_err(|error| self.error(format!("invalid message for this protocol: {error}")))?;
+            let MessageLine { message } = serde_json::from_slice(json).map_err(|error| {
+                self.error(format!("invalid message for this protocol: {}", json_problem(json, error)))
+            })?;
             self.next_packet = Some(Packet { from, to: input.node, message });
         }
 
@@ -383,17 +439,8 @@ impl<'a, P: Scriptable<Message: DeserializeOwned>> Cursor<'a, P> {
         }
 
         let written = cluster.node_state(node).durable_records + cluster.world.unsynced(node) as u64;
-
-        // Look ahead for a restart that comes before any sync or checkpoint.
-        for input in &self.run.inputs[self.position + 1..] {
-            match input.kind {
-                InputKind::Start { records } if records == written => return cluster.apply(Choice::Sync(node), watch),
-                InputKind::Start { .. }
-                | InputKind::Checkpointing { .. }
-                | InputKind::Synced
-                | InputKind::Checkpoint { .. } => break,
-                _ => {}
-            }
+        if self.following_disk_event() == Some(&InputKind::Start { records: written }) {
+            cluster.apply(Choice::Sync(node), watch)?;
         }
         Ok(())
     }

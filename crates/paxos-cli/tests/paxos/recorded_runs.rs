@@ -1,12 +1,28 @@
 //! Tests the runs that real nodes record. The checkers must accept them, and `paxos trace` must be able to convert them
-//! to scripts that the simulator can replay.
+//! to scripts that the simulator can replay. Also tests how that command reads and writes its files.
 
 use std::fs;
 
 use crate::{
-    local::Local,
+    local::{
+        Local,
+        transcript::{run_transcript, run_transcript_in},
+    },
     support::{assert_exit, paxos, succeeds},
 };
+
+#[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
+fn empty_truncated_and_large_recordings_get_no_false_verdict() {
+    let stored_files = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stored/v4");
+    run_transcript_in(tempfile::tempdir().unwrap().path(), "trace_input", &[("STORED", stored_files)]);
+}
+
+#[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
+fn converted_runs_are_written_safely() {
+    run_transcript("trace_output");
+}
 
 /// Records a run in which all three nodes are killed, and checks that the simulator can replay it. Only the Multi-Paxos
 /// run is also checked against Lamport's specification, which rules out some correct runs of the other protocols.
