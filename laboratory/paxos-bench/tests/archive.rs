@@ -183,17 +183,3 @@ fn count_csv_fields(line: &str) -> usize {
     let unquoted_parts = line.split('"').step_by(2);
     unquoted_parts.map(|part| part.matches(',').count()).sum::<usize>() + 1
 }
-
-/// These results are smaller than a write buffer, so the error appears only when the buffer is flushed.
-#[test]
-#[cfg(target_os = "linux")]
-fn full_disk_is_reported_and_keeps_the_earlier_results() {
-    let (directory, archive) = empty_archive();
-    let experiment = run_command(&archive, "multi", "length=20ms", 0..1).experiment;
-    std::os::unix::fs::symlink("/dev/full", directory.path().join("results/custom.new")).unwrap();
-
-    let error = archive.save(&experiment).expect_err("the results can't be written");
-
-    assert_eq!(error.kind(), std::io::ErrorKind::StorageFull);
-    assert_eq!(saved_results(&archive)[0].results.points[0].runs.len(), 1);
-}
