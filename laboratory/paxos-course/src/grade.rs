@@ -87,7 +87,7 @@ pub(super) fn run(flags: &Flags, folder: &LabFolder) -> anyhow::Result<ExitCode>
         let paths: Vec<String> = ungraded_files.iter().map(|ungraded| ungraded.file.display().to_string()).collect();
         say(json!({ "answers": grade_objects, "students": students, "not_graded": paths, "isolated": false }));
     } else if flags.csv {
-        say(report::format_csv(grade_objects, &students, &ungraded_messages));
+        say(report::format_csv(&grade_objects, &students, &ungraded_messages));
     } else {
         for student in &students {
             say(report::format_summary(student));

@@ -1,6 +1,7 @@
 //! Lists the files in a folder of submissions, and works out which lab each is for and whether it can be graded.
 
 use std::{
+    collections::BTreeSet,
     fs, io,
     path::{Path, PathBuf},
 };
@@ -29,7 +30,7 @@ pub(super) fn list_entries(folder: &Path) -> io::Result<Vec<Entry>> {
     let mut entries: Vec<Entry> = paths.into_iter().map(|(path, problem)| Entry::new(folder, path, problem)).collect();
 
     // Ignore labs that only documents refer to. If nobody answered lab 13, `project.pdf` is an unrelated file.
-    let answered_labs: Vec<u8> = entries
+    let answered_labs: BTreeSet<u8> = entries
         .iter()
         .filter(|entry| entry.problem != Some(NOT_RUST_ERROR))
         .filter_map(|entry| Some(entry.lab?.number))

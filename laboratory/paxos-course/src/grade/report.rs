@@ -2,7 +2,7 @@
 //!
 //! Each grade is the JSON object that `--json` prints for one submission.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
@@ -46,19 +46,18 @@ pub(super) fn format_grade(grade: &Value) -> String {
 
 /// Summarises each student's grades: how many labs they passed, and which labs are missing or couldn't be graded.
 pub(super) fn summarise_students(grades: &[Value]) -> Vec<Value> {
-    let student_names: BTreeSet<&str> = grades.iter().filter_map(|grade| grade["student"].as_str()).collect();
+    let grades_by_student = group_by_student(grades);
 
     // The project may be optional, so it counts as missing only if most students have submitted it.
     let project = course::project_lab().name;
-    let has_project = |name: &str| grades.iter().any(|grade| grade["student"] == name && grade["lab"] == project);
-    let project_count = student_names.iter().filter(|name| has_project(name)).count();
-    let is_project_required = 2 * project_count > student_names.len();
+    let has_project = |grades: &[&Value]| grades.iter().any(|grade| grade["lab"] == project);
+    let project_count = grades_by_student.values().filter(|grades| has_project(grades)).count();
+    let is_project_required = 2 * project_count > grades_by_student.len();
     let assigned_lab_names = assigned_labs(grades);
 
-    let summarise = |name| {
-        let grades_for = |lab: &str| -> Vec<&Value> {
-            grades.iter().filter(|grade| grade["student"] == name && grade["lab"] == lab).collect()
-        };
+    let summarise = |(name, own_grades): (&str, Vec<&Value>)| {
+        let grades_for =
+            |lab: &str| -> Vec<&Value> { own_grades.iter().copied().filter(|grade| grade["lab"] == lab).collect() };
         let is_due = |lab: &&str| {
             (assigned_lab_names.contains(lab) && (*lab != project || is_project_required))
                 || !grades_for(lab).is_empty()
@@ -75,7 +74,16 @@ pub(super) fn summarise_students(grades: &[Value]) -> Vec<Value> {
             "student": name, "passed": passed_count, "of": due_labs.len(), "missing": missing, "not_judged": not_graded,
         })
     };
-    student_names.into_iter().map(summarise).collect()
+    grades_by_student.into_iter().map(summarise).collect()
+}
+
+/// Returns each student's grades, in their original order.
+fn group_by_student(grades: &[Value]) -> BTreeMap<&str, Vec<&Value>> {
+    let mut groups: BTreeMap<&str, Vec<&Value>> = BTreeMap::new();
+    for grade in grades {
+        groups.entry(grade["student"].as_str().unwrap_or_default()).or_default().push(grade);
+    }
+    groups
 }
 
 /// Formats one entry from [`summarise_students`] as readable text.
@@ -102,7 +110,7 @@ fn assigned_labs(grades: &[Value]) -> Vec<&'static str> {
 }
 
 /// Formats the results as CSV, with a row for each answer, each missing answer and each of `ungraded_messages`.
-pub(super) fn format_csv(mut grades: Vec<Value>, students: &[Value], ungraded_messages: &[String]) -> String {
+pub(super) fn format_csv(grades: &[Value], students: &[Value], ungraded_messages: &[String]) -> String {
     // The columns for lab 13 appear only if someone has submitted it.
     let has_points = grades.iter().any(|grade| grade["stages"].is_array());
     let stages = if has_points { 0..project::STAGES.len() } else { 0..0 };
@@ -121,17 +129,17 @@ pub(super) fn format_csv(mut grades: Vec<Value>, students: &[Value], ungraded_me
     let stage_columns: String = stages.clone().map(|stage| format!(",stage_{}", stage + 1)).collect();
     let mut lines = vec![format!("{}{stage_columns},{}", columns.join(","), TRAILING_COLUMNS.join(","))];
 
+    let grades_by_student = group_by_student(grades);
     for student in students {
-        let missing_labs = student["missing"].as_array().into_iter().flatten();
-        for lab in missing_labs {
-            grades.push(
-                json!({ "student": student["student"], "lab": lab, "passed": false, "mistake": "there is no answer" }),
-            );
+        let name = student["student"].as_str().unwrap_or_default();
+        let mut rows: Vec<Value> = grades_by_student[name].iter().copied().cloned().collect();
+        for lab in student["missing"].as_array().into_iter().flatten() {
+            rows.push(json!({ "student": name, "lab": lab, "passed": false, "mistake": "there is no answer" }));
         }
 
-        for grade in grades.iter_mut().filter(|grade| grade["student"] == student["student"]) {
-            grade["passed_labs"] = json!(format!("{} of {}", student["passed"], student["of"]));
-            lines.push(format_row(grade));
+        for mut row in rows {
+            row["passed_labs"] = json!(format!("{} of {}", student["passed"], student["of"]));
+            lines.push(format_row(&row));
         }
     }
 
@@ -170,7 +178,7 @@ mod tests {
         let grades = vec![grade("=1+1", "vote"), grade("ada \"a\"", "promise")];
         let students = summarise_students(&grades);
         let lab_count = 6;
-        let csv = format_csv(grades, &students, &["carl/lab2.rs is not graded".to_owned()]);
+        let csv = format_csv(&grades, &students, &["carl/lab2.rs is not graded".to_owned()]);
 
         let mut lines = csv.lines();
         assert_eq!(lines.next(), Some(format!("{},judged,file,note", LEADING_COLUMNS.join(",")).as_str()));
@@ -192,7 +200,7 @@ mod tests {
         assert!(text.contains("2 of 5 points\n    1 agree        passed\n"), "{text}");
 
         let grades = vec![grade];
-        let csv = format_csv(grades.clone(), &summarise_students(&grades), &[]);
+        let csv = format_csv(&grades, &summarise_students(&grades), &[]);
         assert!(
             csv.contains(",run,suspicious,points,stage_1,stage_2,stage_3,stage_4,stage_5,judged,file,note\n"),
             "{csv}"
@@ -237,11 +245,11 @@ mod tests {
         project::add_null_points(&mut grade, "why");
         assert!(format_grade(&grade).ends_with("project  why"), "{}", format_grade(&grade));
 
-        let students = summarise_students(&[grade.clone()]);
+        let students = summarise_students(std::slice::from_ref(&grade));
         let summary = format_summary(&students[0]);
         assert!(summary.ends_with("0 of 1, not graded: project"), "{summary}");
 
-        let csv = format_csv(vec![grade], &students, &[]);
+        let csv = format_csv(&[grade], &students, &[]);
         assert!(csv.contains(",points,stage_1,"), "{csv}");
         assert!(csv.ends_with(&format!(r#""why"{},"false","","""#, r#","""#.repeat(10))), "{csv}");
     }

@@ -1,15 +1,41 @@
 //! Works out which student submitted a file, based on its path. The [`RULES`] are tried in order, and the first one
 //! that finds a student wins.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use super::entry::{ARCHIVE_ERROR, Entry};
 
 /// The entry to attribute, and what is known about the other entries.
 pub(super) struct Context<'a> {
     pub(super) entry: &'a Entry,
-    /// The students already identified from entries with clearer names, in alphabetical order.
-    pub(super) known_students: &'a [&'a str],
-    /// Whether another entry [differs only in its suffix](differ_only_in_suffix).
+    /// The students already identified from entries with clearer names.
+    pub(super) known_students: &'a KnownStudents,
+    /// Whether another entry has the same [`name_without_suffix`].
     pub(super) has_similar_entry: bool,
+}
+
+/// A set of students' names, indexed so that no rule has to go through the whole class.
+#[derive(Default)]
+pub(super) struct KnownStudents {
+    names: BTreeSet<String>,
+    /// Maps each name in lower case to its alphabetically first spelling.
+    spellings: BTreeMap<String, String>,
+}
+
+impl KnownStudents {
+    pub(super) fn insert(&mut self, name: &str) {
+        self.names.insert(name.to_owned());
+
+        let spelling = self.spellings.entry(name.to_lowercase()).or_insert_with(|| name.to_owned());
+        if name < spelling.as_str() {
+            name.clone_into(spelling);
+        }
+    }
+
+    fn has_student_inside(&self, folder: &str) -> bool {
+        let prefix = format!("{folder}/");
+        self.names.range(prefix.clone()..).next().is_some_and(|name| name.starts_with(&prefix))
+    }
 }
 
 const RULES: [fn(&Context<'_>) -> Option<String>; 6] =
@@ -31,15 +57,16 @@ fn by_exact_name(context: &Context<'_>) -> Option<String> {
 fn by_known_student_folder(context: &Context<'_>) -> Option<String> {
     let name = &context.entry.name;
     let is_plain_upload = name.upload_number().is_some() && name.prefix.is_empty();
-    let is_owner = |student: &&&str| {
-        let is_same_folder = **student == name.folder && !name.folder.is_empty();
-        if context.is_class_folder(student) {
-            is_same_folder && is_plain_upload
-        } else {
-            is_same_folder || is_inside(&name.folder, student)
+    let is_owner = |student: &&str| {
+        if !context.known_students.names.contains(*student) {
+            return false;
         }
+        let is_own_upload = is_plain_upload && *student == name.folder && !name.folder.is_empty();
+        is_own_upload || !context.is_class_folder(student)
     };
-    context.known_students.iter().find(is_owner).map(|student| (*student).to_owned())
+
+    let outer_folders = name.folder.match_indices('/').map(|(end, _)| &name.folder[..end]);
+    outer_folders.chain([name.folder.as_str()]).find(is_owner).map(str::to_owned)
 }
 
 /// Attributes `Ada-vote (1).rs` to `Ada`, or to `ada` if she is already known. However, files such as
@@ -51,10 +78,8 @@ fn by_prefix(context: &Context<'_>) -> Option<String> {
     }
 
     let candidate = context.qualified_name(&name.prefix);
-    let known_student =
-        context.known_students.iter().find(|student| student.to_lowercase() == candidate.to_lowercase());
-    if let Some(student) = known_student {
-        return Some((*student).to_owned());
+    if let Some(student) = context.known_students.spellings.get(&candidate.to_lowercase()) {
+        return Some(student.clone());
     }
     Some(if context.has_similar_entry { context.qualified_name(&name.stem) } else { candidate })
 }
@@ -85,7 +110,7 @@ impl Context<'_> {
     /// Whether `folder` holds a whole class: it is the root or contains students. This applies even if the teacher has
     /// left an answer of their own in it.
     fn is_class_folder(&self, folder: &str) -> bool {
-        folder.is_empty() || self.known_students.iter().any(|student| is_inside(student, folder))
+        folder.is_empty() || self.known_students.has_student_inside(folder)
     }
 
     const fn name_mentions_lab(&self) -> bool {
@@ -93,13 +118,9 @@ impl Context<'_> {
     }
 }
 
-/// Whether two entries' paths differ only in the words after the lab's name.
-pub(super) fn differ_only_in_suffix(first: &Entry, second: &Entry) -> bool {
-    let lab_number = |entry: &Entry| entry.lab.filter(|_| entry.has_word_suffix()).map(|lab| lab.number);
-    let has_same_start = first.name.folder == second.name.folder && first.name.prefix == second.name.prefix;
-    lab_number(first).is_some() && lab_number(first) == lab_number(second) && has_same_start
-}
-
-fn is_inside(path: &str, folder: &str) -> bool {
-    path.strip_prefix(folder).is_some_and(|rest| rest.starts_with('/'))
+/// Returns the folder, the prefix and the lab's number of an entry whose name has words after the lab's name. Entries
+/// for which these are equal differ only in those words.
+pub(super) fn name_without_suffix(entry: &Entry) -> Option<(&str, &str, u8)> {
+    let lab = entry.lab.filter(|_| entry.has_word_suffix())?;
+    Some((&entry.name.folder, &entry.name.prefix, lab.number))
 }

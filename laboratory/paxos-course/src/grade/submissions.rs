@@ -16,7 +16,7 @@ use std::{
 use super::{
     entry::{EMPTY_FOLDER_ERROR, Entry, NOT_RUST_ERROR, UNKNOWN_LAB_ERROR, list_entries, read_source},
     platform,
-    student::{Context, differ_only_in_suffix, identify_student},
+    student::{Context, KnownStudents, identify_student, name_without_suffix},
 };
 use crate::course::{self, Lab};
 
@@ -96,18 +96,22 @@ impl Preference {
 pub(super) fn scan_folder(folder: &Path, has_one_student: bool) -> io::Result<Scan> {
     let mut entries = list_entries(folder)?;
     // Process the clearest names first, because they establish who the students are.
-    entries.sort_by_key(|entry| {
+    entries.sort_by_cached_key(|entry| {
         let depth = entry.path.components().count();
         (!entry.name.is_exact, entry.problem.is_some(), depth, entry.name.upload_number().is_none(), entry.path.clone())
     });
 
+    let mut similar_entry_counts = BTreeMap::new();
+    for name in entries.iter().filter_map(name_without_suffix) {
+        *similar_entry_counts.entry(name).or_insert(0_usize) += 1;
+    }
+
     let mut platform_students = platform::students_by_path(folder, entries.iter().map(|entry| entry.path.as_path()));
     let mut scan = Scan::default();
     let mut entries_by_student: BTreeMap<String, Vec<&Entry>> = BTreeMap::new();
+    let mut known_students = KnownStudents::default();
     for entry in &entries {
-        let known_students: Vec<&str> = entries_by_student.keys().map(String::as_str).collect();
-        let has_similar_entry =
-            entries.iter().any(|other| other.path != entry.path && differ_only_in_suffix(entry, other));
+        let has_similar_entry = name_without_suffix(entry).is_some_and(|name| similar_entry_counts[&name] > 1);
         let context = Context { entry, known_students: &known_students, has_similar_entry };
 
         let submitter = if has_one_student {
@@ -116,7 +120,10 @@ pub(super) fn scan_folder(folder: &Path, has_one_student: bool) -> io::Result<Sc
             platform_students.remove(&entry.path).or_else(|| identify_student(&context))
         };
         match submitter {
-            Some(student) => entries_by_student.entry(student).or_default().push(entry),
+            Some(student) => {
+                known_students.insert(&student);
+                entries_by_student.entry(student).or_default().push(entry);
+            }
             None => scan.ungraded_files.push(UngradedFile::from_entry(entry)),
         }
     }
