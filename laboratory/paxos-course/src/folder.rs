@@ -383,11 +383,13 @@ pub(super) fn is_lab_folder(folder: &Path) -> bool {
     folder.join(MARKER_FILE).exists() || read_manifest().is_ok_and(|text| text.contains(PACKAGE_NAME_LINE))
 }
 
-/// Recursively removes the files in `folder` that aren't part of this version of the grader.
+/// Recursively removes the files in `folder` that aren't part of this version of the grader. Doesn't follow symbolic
+/// links, which may lead to the user's own files.
 fn remove_obsolete_files(folder: &Path, grader_dir: &Path) -> io::Result<()> {
     for entry in fs::read_dir(folder).into_iter().flatten() {
-        let path = entry?.path();
-        if path.is_dir() {
+        let entry = entry?;
+        let path = entry.path();
+        if entry.file_type()?.is_dir() {
             remove_obsolete_files(&path, grader_dir)?;
             _ = fs::remove_dir(&path); // fails harmlessly unless the directory is empty
         } else if SOURCES.iter().all(|(name, _)| grader_dir.join(name) != path) {
