@@ -41,6 +41,7 @@ fn main() {
     // own files rather than the original's.
     let root = PathBuf::from("../..");
     println!("cargo::rerun-if-changed=build.rs");
+    select_sandbox();
 
     let mut files = Vec::new();
     for folder in GRADER_CRATES {
@@ -70,6 +71,20 @@ fn main() {
 
     let out_file = PathBuf::from(env::var("OUT_DIR").expect("cargo sets it")).join("judge.rs");
     fs::write(out_file, array_source).expect("the list can be written");
+}
+
+/// Sets `cfg(has_sandbox)` if the sandbox is wanted and supports the target system.
+fn select_sandbox() {
+    let is = |name: &str, value: &str| env::var(name).is_ok_and(|actual| actual == value);
+    let is_supported = is("CARGO_CFG_TARGET_OS", "linux")
+        && is("CARGO_CFG_TARGET_ENDIAN", "little")
+        && is("CARGO_CFG_TARGET_POINTER_WIDTH", "64")
+        && (is("CARGO_CFG_TARGET_ARCH", "x86_64") || is("CARGO_CFG_TARGET_ARCH", "aarch64"));
+
+    println!("cargo::rustc-check-cfg=cfg(has_sandbox)");
+    if is_supported && env::var_os("CARGO_FEATURE_SANDBOX").is_some() {
+        println!("cargo::rustc-cfg=has_sandbox");
+    }
 }
 
 /// Adds all files under `folder` to `files`, except those named `tests.rs`.

@@ -171,11 +171,14 @@ pub const PLAY: Program = Program {
 pub const LABS: Program = Program {
     package: "paxos-course",
     profile: "quick",
-    build_options: &[],
+    build_options: &["--no-default-features"],
     cargo_config: None,
     executable_path: "quick/paxos-course",
     build_notice: "Building the program for the labs. The first build takes a few seconds.",
 };
+
+/// The same program as [`LABS`], with the sandbox that only `lab grade` needs.
+pub const LABS_WITH_SANDBOX: Program = Program { build_options: &[], ..LABS };
 
 /// The program for the `problems` command.
 pub const PROBLEMS: Program = Program {

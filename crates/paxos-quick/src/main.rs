@@ -3,7 +3,7 @@
 
 use std::process::ExitCode;
 
-use paxos_quick::{Laboratory, LaboratoryCommand, launcher};
+use paxos_quick::{Laboratory, LaboratoryCommand, flags::lab::LabCommand, launcher};
 
 fn main() -> ExitCode {
     let laboratory = Laboratory {
@@ -22,5 +22,8 @@ fn main() -> ExitCode {
     };
 
     // The closure handles `paxos lab`, the exercises for students.
-    paxos_quick::run_with_labs(&laboratory, |_| launcher::run(&launcher::LABS))
+    paxos_quick::run_with_labs(&laboratory, |flags| match flags.task {
+        Some(LabCommand::Grade(_)) => launcher::run(&launcher::LABS_WITH_SANDBOX),
+        _ => launcher::run(&launcher::LABS),
+    })
 }

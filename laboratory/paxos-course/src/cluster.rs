@@ -153,6 +153,7 @@ fn write_node_package(folder: &LabFolder, labs: &[&Lab], stop: &Arc<AtomicBool>)
         needs_log: true,
         kind: ProgramKind::Node,
         is_submission: false,
+        confined_compiler: None,
         stop: Arc::clone(stop),
     })
 }

@@ -29,7 +29,7 @@ use super::{
         create_file, enclosing_workspace, normalise_path, remove_files, resolve_links, to_toml_string, write_file,
         write_if_changed,
     },
-    verdict::{ANSWER_COPY_PATH, Failure, GRADER_BINARY, Program, ProgramKind},
+    verdict::{ANSWER_COPY_PATH, Failure, GRADER_BINARY, GRADER_SOURCE_PATH, Program, ProgramKind},
 };
 
 /// The folder in which `paxos lab` keeps a student's answers and builds the grader.
@@ -266,7 +266,7 @@ impl LabFolder {
         let source = lab.main_template.replace("ANSWER", &format!("{GRADER_BINARY}/answer.rs"));
         // `prints.txt` replaces the printing macros with versions that limit the answer's output.
         let source = source.replacen("#[path", concat!(include_str!("prints.txt"), "#[path"), 1);
-        write_file(&self.path.join("judge/programs").join(GRADER_BINARY).with_extension("rs"), source)?;
+        write_file(&self.path.join(GRADER_SOURCE_PATH), source)?;
         write_file(&self.path.join(ANSWER_COPY_PATH), self.decode_answer(lab, answer)?)?;
         self.write_manifest(&[GRADER_BINARY])?;
 
@@ -283,6 +283,7 @@ impl LabFolder {
             needs_log: lab.is_log,
             kind,
             is_submission: false,
+            confined_compiler: None,
             stop: Arc::clone(stop),
         })
     }

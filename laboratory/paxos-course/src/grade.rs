@@ -2,9 +2,11 @@
 //!
 //! - `submissions.rs` finds each student's answers. It relies on `entry.rs` to list the files, `name.rs` to parse their
 //!   names, and `platform.rs` and `student.rs` to work out who submitted them.
+//! - `graders.rs` builds the graders and makes sure that the answers are confined.
 //! - `report.rs` formats the grades of a whole class, and `gradescope.rs` formats one student's grades for Gradescope.
 
 mod entry;
+mod graders;
 mod gradescope;
 mod name;
 mod platform;
@@ -14,14 +16,10 @@ mod submissions;
 
 use std::{
     process::ExitCode,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::atomic::{AtomicBool, Ordering},
     time::Instant,
 };
 
-use anyhow::bail;
 use paxos_quick::{
     flags::lab::Grade as Flags,
     output::{invalid, on_stderr, say},
@@ -29,12 +27,15 @@ use paxos_quick::{
 };
 use serde_json::{Value, json};
 
-use self::submissions::{Scan, Submission, UngradedFile};
+use self::{
+    graders::Graders,
+    submissions::{Scan, Submission, UngradedFile},
+};
 use super::{
     course::{self, Lab},
     folder::LabFolder,
     project,
-    verdict::{Program, Verdict, grade_answer},
+    verdict::Verdict,
 };
 
 /// The result of grading one submission.
@@ -53,18 +54,14 @@ pub(super) fn run(flags: &Flags, folder: &LabFolder) -> anyhow::Result<ExitCode>
     gradescope_labs.dedup_by_key(|lab| lab.number);
     let Scan { submissions, ungraded_files } = collect_submissions(flags, folder, &gradescope_labs)?;
 
-    let is_human_readable = !flags.json && !flags.csv && gradescope_labs.is_empty();
-    if is_human_readable {
-        on_stderr("warning: the answers run with your permissions, so they can read your files and access the network");
-    }
-
     let _lock = folder.lock()?;
     let stop = stop_on_interrupt()?;
-    build_graders(&submissions, folder, &stop)?;
+    let graders = Graders::build(&answered_labs(&submissions), flags, folder, &stop)?;
 
+    let is_human_readable = !flags.json && !flags.csv && gradescope_labs.is_empty();
     let mut grades = Vec::new();
     for submission in &submissions {
-        let grade = grade_submission(submission, flags, folder, &stop)?;
+        let grade = grade_submission(submission, &graders, flags, folder, &stop)?;
         if is_human_readable {
             say(report::format_grade(&grade.fields));
         }
@@ -85,7 +82,8 @@ pub(super) fn run(flags: &Flags, folder: &LabFolder) -> anyhow::Result<ExitCode>
     let all_passed = grade_objects.iter().all(|grade| grade["passed"] == true);
     if flags.json {
         let paths: Vec<String> = ungraded_files.iter().map(|ungraded| ungraded.file.display().to_string()).collect();
-        say(json!({ "answers": grade_objects, "students": students, "not_graded": paths, "isolated": false }));
+        let is_confined = graders.is_confined();
+        say(json!({ "answers": grade_objects, "students": students, "not_graded": paths, "isolated": is_confined }));
     } else if flags.csv {
         say(report::format_csv(&grade_objects, &students, &ungraded_messages));
     } else {
@@ -136,32 +134,21 @@ fn ungraded_message(ungraded: &UngradedFile) -> String {
     format!("{} was not graded: it {}.", ungraded.file.display(), ungraded.reason)
 }
 
-/// Builds the grader for every lab that has an answer, so that these builds don't count against the answers' time
-/// limits. Also checks that each grader accepts its reference solution.
-fn build_graders(submissions: &[Submission], folder: &LabFolder, stop: &Arc<AtomicBool>) -> anyhow::Result<()> {
-    folder.update_generated_files()?;
-    let answered_labs: Vec<u8> = submissions
-        .iter()
-        .filter(|submission| submission.text.is_ok())
-        .filter_map(|submission| Some(submission.lab?.number))
-        .collect();
-
-    for lab in course::all_labs().iter().filter(|lab| answered_labs.contains(&lab.number)) {
-        let solution = folder.write_program(lab, lab.solution.as_bytes(), stop)?;
-        if !matches!(grade_answer(&solution)?, Verdict::Passed { .. }) {
-            bail!("cannot grade the lab `{}`: the grader rejects its own reference solution", lab.name);
-        }
-    }
-    Ok(())
+/// Returns the labs that have at least one readable answer.
+fn answered_labs(submissions: &[Submission]) -> Vec<&'static Lab> {
+    let readable = submissions.iter().filter(|submission| submission.text.is_ok());
+    let numbers: Vec<u8> = readable.filter_map(|submission| Some(submission.lab?.number)).collect();
+    course::all_labs().iter().filter(|lab| numbers.contains(&lab.number)).collect()
 }
 
 /// Grades one submission. If the grader fails, the submission is reported as not graded, so that the others can
 /// continue. After Ctrl-C and for Gradescope, the error is returned instead.
 fn grade_submission(
     submission: &Submission,
+    graders: &Graders<'_>,
     flags: &Flags,
     folder: &LabFolder,
-    stop: &Arc<AtomicBool>,
+    stop: &AtomicBool,
 ) -> anyhow::Result<Grade> {
     let Submission { student, lab, file, text, note } = submission;
     let started_at = Instant::now();
@@ -181,11 +168,7 @@ fn grade_submission(
     let outcome = match (text, lab) {
         (Ok(text), Some(lab)) => {
             grade.fields["copied"] = json!(is_copied(lab, text));
-            let grader_result = folder
-                .write_program(lab, text.as_bytes(), stop)
-                .and_then(|program| grade_answer(&Program { is_submission: true, ..program.with_seed(flags.seed) }));
-
-            match grader_result {
+            match graders.grade(lab, text) {
                 Ok(verdict) => Ok((verdict, lab)),
                 // Gradescope requires a score, and a failure of the grader must not turn into zero points.
                 Err(error) if stop.load(Ordering::Relaxed) || !flags.gradescope.is_empty() => return Err(error),
@@ -236,7 +219,18 @@ impl Grade {
         if has_stages {
             let mistake = self.fields["mistake"].as_str().unwrap_or_default().to_owned();
             project::add_points(&mut self.fields, &stage_mistakes, &mistake);
+            if self.fields["points"] != 0 {
+                self.add_note(project::NO_PROOF_NOTE);
+            }
         }
+    }
+
+    /// Adds a sentence to the `note` field, which every output format shows.
+    fn add_note(&mut self, sentence: &str) {
+        self.fields["note"] = match self.fields["note"].as_str() {
+            Some(note) => json!(format!("{note}. {sentence}")),
+            None => json!(sentence),
+        };
     }
 }
 

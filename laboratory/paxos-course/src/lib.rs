@@ -9,7 +9,7 @@
 //!   answer.
 //! - `verdict.rs` builds and runs the grader within the limits set in `limits.rs`, then reads its verdict.
 //! - `page.rs` shows an answer in the browser, using the `paxos play` page.
-//! - `grade.rs` grades many students' answers at once.
+//! - `grade.rs` grades many students' answers at once, and `sandbox.rs` confines them.
 //! - `cluster.rs` runs a student's replicated log as three real processes.
 //! - `project.rs` contains the code specific to lab 13, whose grader is the `paxos-project` crate.
 //!
@@ -54,6 +54,7 @@ mod grade;
 mod limits;
 mod page;
 mod project;
+mod sandbox;
 mod verdict;
 
 use std::{
@@ -81,6 +82,8 @@ use self::{
 /// Returns an error if the arguments are invalid, if the student's folder can't be read or written, or if cargo can't
 /// build the grader.
 pub fn run(flags: &LabFlags) -> anyhow::Result<ExitCode> {
+    sandbox::enter_if_requested()?;
+
     if let Some(dir) = &flags.dir {
         _ = DIR_OPTION.set(format!(" --dir {}", quoted(&dir.display().to_string())));
     }

@@ -32,6 +32,10 @@ use super::{
 /// The names of the stages, which must match those in `paxos-project`.
 pub(super) const STAGES: [&str; 5] = ["agree", "fail over", "bad network", "restart", "economy"];
 
+/// Accompanies every verdict that awards points, because some designs with known bugs pass all five stages.
+pub(super) const NO_PROOF_NOTE: &str =
+    "Passing is no proof that the node is correct, because the grader only samples runs and can miss a bug";
+
 /// Prints the result of every stage, followed by the details of the first one that failed.
 pub(super) fn report_failure(folder: &LabFolder, failure: &Failure) -> anyhow::Result<()> {
     let lab = course::project_lab();
@@ -65,6 +69,7 @@ pub(super) fn report_failure(folder: &LabFolder, failure: &Failure) -> anyhow::R
 
 pub(super) fn report_success() {
     say(format_args!("Passed all five stages: {}.", STAGES.join(", ")));
+    say(format_args!("{NO_PROOF_NOTE}."));
     say(format_args!("`{} cluster --project` runs your node as three real processes.", lab_command()));
     say(format_args!("`{} compare` compares it with Multi-Paxos and Raft.", lab_command()));
 }
@@ -149,6 +154,7 @@ pub(super) fn compare(flags: &Compare, folder: &LabFolder) -> anyhow::Result<Exi
         needs_log: false,
         kind: ProgramKind::Comparison,
         is_submission: false,
+        confined_compiler: None,
         stop: Arc::default(),
     };
     let Some(executable) = build_and_copy(&program, &folder.path.join("target/compare"))? else {

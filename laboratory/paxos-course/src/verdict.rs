@@ -4,6 +4,7 @@
 //! error instead, so that it doesn't cost the student any points.
 
 mod build;
+mod confined;
 mod prints;
 
 use std::{
@@ -17,13 +18,15 @@ use std::{
 };
 
 use anyhow::{Context as _, bail};
+use tempfile::TempDir;
 
-pub(super) use self::build::build;
+pub(super) use self::{build::build, confined::ConfinedCompiler};
 use super::files::write_file;
 use super::limits::{
     MAX_CPU_TIME, MAX_MEMORY_BYTES, OutputCapture, Termination, capture_output, limited_command, use_new_process_group,
     wait_or_kill,
 };
+use super::sandbox::{Role, Sandbox};
 
 /// A program that contains a student's code, and the settings for building and running it.
 #[derive(Clone, Debug)]
@@ -38,6 +41,8 @@ pub(super) struct Program {
     /// Whether `paxos lab grade` is grading someone else's answer. If so, the build has a shorter timeout and its
     /// errors aren't printed.
     pub(super) is_submission: bool,
+    /// If this is set, the program is compiled and run in the sandbox.
+    pub(super) confined_compiler: Option<Arc<ConfinedCompiler>>,
     /// Setting this flag kills the program.
     pub(super) stop: Arc<AtomicBool>,
 }
@@ -69,6 +74,12 @@ impl Program {
         } else {
             self
         }
+    }
+
+    /// Creates an empty folder for a sandbox to write to. It isn't in the system's temporary folder, which may not
+    /// allow programs to run.
+    fn create_scratch_dir(&self) -> anyhow::Result<TempDir> {
+        TempDir::with_prefix_in("sandbox-", self.package_dir.join("target")).context("cannot create the sandbox")
     }
 
     /// Returns cargo's target directory, the features to enable, and the message to print before the first build.
@@ -170,7 +181,14 @@ pub(super) fn grade_answer(program: &Program) -> anyhow::Result<Verdict> {
 
 /// Builds and runs exactly this program, without the preliminary search of [`grade_answer`].
 pub(super) fn build_and_run(program: &Program) -> anyhow::Result<Verdict> {
-    let executable = match build(program)? {
+    let out_dir;
+    let build_result = if let Some(compiler) = &program.confined_compiler {
+        out_dir = program.create_scratch_dir()?;
+        compiler.compile(program, out_dir.path())?
+    } else {
+        build(program)?
+    };
+    let executable = match build_result {
         Ok(executable) => executable,
         Err(verdict) => return Ok(verdict),
     };
@@ -273,8 +291,26 @@ impl GraderRun {
 
 /// Runs the compiled grader once and asks it for a report.
 fn run_grader(program: &Program, executable: &Path, arguments: &[&str]) -> anyhow::Result<GraderRun> {
-    let mut command = limited_command(executable, Some(MAX_CPU_TIME));
-    command.arg("--report").args(arguments);
+    let arguments = [&["--report"], arguments].concat();
+    if program.confined_compiler.is_none() {
+        let mut command = limited_command(executable, Some(MAX_CPU_TIME));
+        command.args(arguments);
+        return run_and_capture(program, command, RUN_TIMEOUT);
+    }
+
+    // Each run gets a new folder, so that nothing carries over from one stage of lab 13 to the next.
+    let work_dir = program.create_scratch_dir()?;
+    let sandbox = Sandbox {
+        role: Role::Answer,
+        program: executable.to_owned(),
+        arguments: arguments.into_iter().map(str::to_owned).collect(),
+        readable: Vec::new(),
+        listable: Vec::new(),
+        writable: work_dir.path().to_owned(),
+    };
+
+    let mut command = sandbox.limited_command(MAX_CPU_TIME)?;
+    command.current_dir(&work_dir);
     run_and_capture(program, command, RUN_TIMEOUT)
 }
 
@@ -391,6 +427,8 @@ pub(super) fn explain_crash(stderr: &str) -> String {
 pub(super) const PAGE_DIR: &str = "target/page";
 /// The name of the binary target that grades an answer.
 pub(super) const GRADER_BINARY: &str = "judged";
+/// The main source file of that target.
+pub(super) const GRADER_SOURCE_PATH: &str = "judge/programs/judged.rs";
 /// Where the answer is copied for grading.
 pub(super) const ANSWER_COPY_PATH: &str = "judge/programs/judged/answer.rs";
 
@@ -413,7 +451,7 @@ const FULL_BUILD_TIMEOUT: Duration = Duration::from_secs(1800);
 
 #[cfg(test)]
 mod tests {
-    use super::{build::first_compiler_error, *};
+    use super::*;
 
     #[test]
     fn stages_are_scored_independently_except_for_prerequisites() {
@@ -461,22 +499,5 @@ mod tests {
         let failed = report(["key", "a mistake", "details", "", "1", "M1", "own", "script", "it shows", "drawing"]);
         let Some(Verdict::Failed(failure)) = parse_report(&failed, "key") else { panic!("a mistake is reported") };
         assert_eq!([failure.mistake, failure.known_mistake, failure.drawing], ["a mistake", "M1", "drawing"]);
-    }
-
-    #[test]
-    fn the_first_compiler_error_is_reported_with_its_line() {
-        let message = |level: &str, line: u8| {
-            let spans = format!("[{{\"is_primary\":true,\"line_start\":{line}}}]");
-            format!("{{\"message\":{{\"level\":\"{level}\",\"message\":\"about {line}\",\"spans\":{spans}}}}}\n")
-        };
-
-        let messages = format!("text\n{}{}{}", message("warning", 1), message("error", 2), message("error", 3));
-        assert_eq!(first_compiler_error(&messages).as_deref(), Some("line 2: about 2"));
-
-        let error_in_grader =
-            message("error", 50).replace("\"is_primary", "\"file_name\":\"programs/judged.rs\",\"is_primary");
-        assert_eq!(first_compiler_error(&error_in_grader).as_deref(), Some("about 50"));
-
-        assert_eq!(first_compiler_error(r#"{"message":{"level":"error","message":"No space left","spans":[]}}"#), None);
     }
 }

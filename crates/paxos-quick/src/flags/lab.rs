@@ -68,7 +68,8 @@ built the first time your answer passes the search, which takes about another mi
 of labs 7 to 12, and your first check of lab 13. If a run breaks your rule, it is saved in the `runs` folder.
 
 The grader reads only this lab's file and uses the reference solutions for all other labs. `grade` does the same, so \
-your teacher gets the same verdict as you.
+your teacher gets the same verdict as you, unless your code relies on other files, processes, environment variables or \
+the network, which `grade` blocks.
 
 Exit code: 0 the rule passed; 1 the rule is broken or does not compile; 2 invalid arguments; 4 the command failed.";
 
@@ -282,7 +283,7 @@ A lab is reported as missing only if another student has answered it. Labs 1 to 
 answer to one of them, all six are expected. Lab 13 is reported as missing only if most students have answered it. It \
 awards one point for each of its five stages that passes, but stage 4 counts only if stage 3 passes too, and stage 5 \
 only if stage 2 does. Its `suspicious` field lists words suggesting that an answer may bypass the simulated disk or \
-network, or use another file.
+network, or use another file. Its grader only samples runs, so passing is no proof that a node is correct.
 
 An answer fails if a call never returns or, on Linux, if it needs more than 2 GiB of memory. In labs 1 to 12, it also \
 fails after 120 seconds of CPU time on Unix. An answer is reported as not graded if a stage of lab 13 reaches that \
@@ -295,11 +296,17 @@ If the machine is unable to grade an answer, the command fails without printing 
 score of 0. To avoid this, give the container more than 2 GiB of memory, and have its setup step grade a solution to \
 each lab, which builds the grader.
 
-An answer is a program that runs with your user's permissions. It can't use `unsafe`, but it can read your files and \
-access the network, even during compilation. If you don't trust the answers, run this command in a container or on a \
-machine that holds no secrets.
+Each answer is compiled and run in a sandbox. It can read the system's libraries and use an empty temporary folder. It \
+can't read or change your files, other answers or the grader, and it can't see your environment variables, use the \
+network, start a process or send a signal to one. It can still find out whether a path exists and possibly a file's \
+size and times, and its disk space is not limited. docs/src/teaching.md in the repository has the details.
 
-Exit code: 0 every answer passed; 1 an answer failed or was not graded; 2 invalid arguments; 4 the command failed.";
+The sandbox needs Linux 5.13 or later with Landlock enabled, on x86-64 or AArch64. Elsewhere, the command refuses to \
+grade unless you pass --allow-unconfined or --gradescope. Neither option turns off a sandbox that works. With --json, \
+the `isolated` field says whether the sandbox was used.
+
+Exit code: 0 every answer passed; 1 an answer failed or was not graded; 2 invalid arguments, no answers, or the \
+answers can't be confined; 4 the command failed.";
 
 /// Grade a folder of answers.
 #[derive(Args)]
@@ -316,6 +323,9 @@ pub struct Grade {
     /// Print Gradescope's results.json for these labs. The folder must contain one student's files
     #[arg(long, value_name = "LABS", value_delimiter = ',', conflicts_with_all = ["json", "csv"])]
     pub gradescope: Vec<String>,
+    /// Grade even if this machine can't confine the answers. They can then read your files and access the network
+    #[arg(long)]
+    pub allow_unconfined: bool,
     /// Seed for additional runs in stages 3 and 4 of lab 13. The runs for seed 0 always count
     #[arg(long, default_value_t = 0)]
     pub seed: u64,

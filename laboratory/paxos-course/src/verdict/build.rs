@@ -4,8 +4,9 @@
 use std::{
     env, fs,
     hash::{DefaultHasher, Hasher as _},
-    path::PathBuf,
-    process::{Command, Stdio},
+    iter,
+    path::{Path, PathBuf},
+    process::{Child, Command, ExitStatus, Stdio},
     sync::LazyLock,
 };
 
@@ -27,7 +28,18 @@ use crate::{
 
 /// Builds a program and returns the path of its executable, or a verdict if the answer doesn't compile.
 pub(crate) fn build(program: &Program) -> anyhow::Result<Result<PathBuf, Verdict>> {
-    let Program { package_dir, kind, is_submission, stop, .. } = program;
+    let (status, messages) = run_cargo(program, &answer_options(program))?;
+    if !status.success() {
+        let parse_diagnostic = |line| Some(serde_json::from_str::<Value>(line).ok()?.get_mut("message")?.take());
+        return compilation_failure(program, messages.lines().filter_map(parse_diagnostic)).map(Err);
+    }
+    built_executable(&messages).map(Ok).context("cargo did not report the path of the program that it built")
+}
+
+/// Builds the libraries that `program` needs, and then runs the compiler on it with `rustc_options`. Returns cargo's
+/// exit status and its JSON messages.
+pub(super) fn run_cargo(program: &Program, rustc_options: &[String]) -> anyhow::Result<(ExitStatus, String)> {
+    let Program { package_dir, kind, is_submission, .. } = program;
     let (target_dir, features, first_build_message) = program.build_settings();
     let (binary, library) = match kind {
         ProgramKind::Node => ("node", "paxos_lab_node"),
@@ -44,13 +56,10 @@ pub(crate) fn build(program: &Program) -> anyhow::Result<Result<PathBuf, Verdict
         on_stderr(first_build_message);
     }
 
-    let mut child = rustc_command(program, binary, is_first_build).spawn().context(NO_CARGO_ERROR)?;
+    let mut command = rustc_command(program, binary, is_first_build);
+    let mut child = command.arg("--").args(rustc_options).spawn().context(NO_CARGO_ERROR)?;
     let stdout = capture_output(child.stdout.take());
-    let timeout = if *is_submission { SUBMISSION_BUILD_TIMEOUT } else { FULL_BUILD_TIMEOUT };
-    let Some(status) = wait_or_kill(&mut child, timeout, stop)? else {
-        let seconds = timeout.as_secs();
-        bail!("the compiler did not finish within {seconds} seconds. If the machine is busy, try again later");
-    };
+    let status = wait_for_compiler(program, &mut child)?;
 
     let messages = stdout.finish();
     // If cargo's messages don't mention the lab's library, the build failed before it reached the answer.
@@ -60,20 +69,39 @@ pub(crate) fn build(program: &Program) -> anyhow::Result<Result<PathBuf, Verdict
         bail!("cannot build the libraries that the lab needs, so the answer was not compiled{help}");
     }
     write_file(&built_marker, "")?;
+    Ok((status, messages))
+}
 
-    if !status.success() {
-        let error = first_compiler_error(&messages);
-        if *is_submission && error.is_none() {
-            bail!("the compiler failed without reporting an error in the answer. Check for a full disk or low memory");
-        }
-        return Ok(Err(Verdict::NotCompiled(error)));
+/// Waits until `child` has compiled `program`, and fails if that takes too long.
+pub(super) fn wait_for_compiler(program: &Program, child: &mut Child) -> anyhow::Result<ExitStatus> {
+    let timeout = if program.is_submission { SUBMISSION_BUILD_TIMEOUT } else { FULL_BUILD_TIMEOUT };
+    let seconds = timeout.as_secs();
+    wait_or_kill(child, timeout, &program.stop)?.with_context(|| {
+        format!("the compiler did not finish within {seconds} seconds. If the machine is busy, try again later")
+    })
+}
+
+/// Returns the compiler's options for the crate that contains the answer.
+pub(super) fn answer_options(program: &Program) -> Vec<String> {
+    // With overflow checks, a subtraction such as `slot - alpha` panics with its line number instead of wrapping.
+    let mut options = vec!["-Coverflow-checks=on".to_owned()];
+    if let Some(path) = displayed_answer_path(program) {
+        options.push(format!("--remap-path-prefix={ANSWER_COPY_PATH}={path}"));
     }
-    built_executable(&messages).map(Ok).context("cargo did not report the path of the program that it built")
+    if program.kind == ProgramKind::Replay {
+        options.extend(["-Copt-level=0", "-Cdebuginfo=2", "-Cstrip=none"].map(str::to_owned));
+    }
+    options
+}
+
+/// Returns the name under which the answer appears in the compiler's messages.
+fn displayed_answer_path(program: &Program) -> Option<String> {
+    program.lab_name.map(|name| format!("src/{name}.rs"))
 }
 
 /// Returns the `cargo rustc` command that compiles `binary`. Cargo shows its progress only during the first build.
 fn rustc_command(program: &Program, binary: &str, is_first_build: bool) -> Command {
-    let Program { lab_name, kind, is_submission, .. } = program;
+    let Program { is_submission, .. } = program;
     let (target_dir, features, _) = program.build_settings();
 
     let mut command = cargo_command(program, "rustc");
@@ -85,15 +113,6 @@ fn rustc_command(program: &Program, binary: &str, is_first_build: bool) -> Comma
         command.arg("--quiet");
     }
 
-    // With overflow checks, a subtraction such as `slot - alpha` panics with its line number instead of wrapping.
-    command.args(["--", "-Coverflow-checks=on"]);
-    if let Some(name) = lab_name {
-        command.arg(format!("--remap-path-prefix={ANSWER_COPY_PATH}=src/{name}.rs"));
-    }
-    if *kind == ProgramKind::Replay {
-        command.args(["-Copt-level=0", "-Cdebuginfo=2", "-Cstrip=none"]);
-    }
-
     command.stdin(Stdio::null()).stdout(Stdio::piped());
     if *is_submission {
         command.stderr(Stdio::null());
@@ -102,26 +121,42 @@ fn rustc_command(program: &Program, binary: &str, is_first_build: bool) -> Comma
     command
 }
 
-/// Extracts the first compiler error and its line number from cargo's JSON messages. Skips errors that have no source
-/// location, such as linker and disk errors.
-pub(super) fn first_compiler_error(messages: &str) -> Option<String> {
-    let parse_message = |line| Some(serde_json::from_str::<Value>(line).ok()?["message"].take());
-    let mut errors = messages.lines().filter_map(parse_message).filter(|message| message["level"] == "error");
+/// Returns the verdict on a program that the compiler has rejected with these JSON `diagnostics`. Fails for a
+/// submission if they don't show that the answer is to blame.
+pub(super) fn compilation_failure(
+    program: &Program,
+    diagnostics: impl Iterator<Item = Value>,
+) -> anyhow::Result<Verdict> {
+    let answer_path = displayed_answer_path(program).unwrap_or_default();
+    let error = first_compiler_error(diagnostics, Path::new(&answer_path));
+    if program.is_submission && error.is_none() {
+        bail!("the compiler failed without reporting an error in the answer. Check for a full disk or low memory");
+    }
+    Ok(Verdict::NotCompiled(error))
+}
 
-    errors.find_map(|error| {
-        let span = error["spans"].as_array()?.iter().find(|span| span["is_primary"] == true)?;
+/// Returns the first error and its line in the answer. Skips errors that have no source location, such as linker and
+/// disk errors.
+fn first_compiler_error(diagnostics: impl Iterator<Item = Value>, answer_path: &Path) -> Option<String> {
+    diagnostics.filter(|diagnostic| diagnostic["level"] == "error").find_map(|error| {
+        let primary_span = error["spans"].as_array()?.iter().find(|span| span["is_primary"] == true)?;
         let text = error["message"].as_str()?;
-        // If the answer lacks a function, the error is in the grader's code, and its line number would be misleading.
-        let is_in_grader =
-            span["file_name"].as_str().is_some_and(|file| file.ends_with(&format!("{GRADER_BINARY}.rs")));
-        Some(if is_in_grader { text.to_owned() } else { format!("line {}: {text}", span["line_start"]) })
+
+        // An error inside a macro is located in the macro's definition, so follow the calls until one is in the answer.
+        let mut spans = iter::successors(Some(primary_span), |span| span["expansion"].get("span"));
+        let is_in_answer = |span: &&Value| span["file_name"].as_str().map(Path::new) == Some(answer_path);
+        Some(match spans.find(is_in_answer) {
+            Some(span) => format!("line {}: {text}", span["line_start"]),
+            // If the answer lacks a function, the error is in the grader's code, whose line would be misleading.
+            None => text.to_owned(),
+        })
     })
 }
 
 /// Returns a cargo command that overrides this machine's configuration, which could otherwise turn warnings into
 /// errors, abort on panics, build for another target or put several students' programs in one directory. The overrides
 /// are environment variables, which take precedence over cargo's configuration files.
-fn cargo_command(program: &Program, subcommand: &str) -> Command {
+pub(super) fn cargo_command(program: &Program, subcommand: &str) -> Command {
     let mut cargo = cargo();
     let variable_names = env::vars_os().filter_map(|(name, _)| name.into_string().ok());
     for name in variable_names.filter(|name| name.starts_with("CARGO_PROFILE_")) {
@@ -150,7 +185,7 @@ fn cargo_command(program: &Program, subcommand: &str) -> Command {
 
 /// This machine's target triple, or `None` if cargo can't be started. Passing `host-tuple` would be simpler, but an old
 /// cargo would complain about that word instead of reporting that its version is too old.
-static HOST_TARGET: LazyLock<Option<String>> = LazyLock::new(|| {
+pub(super) static HOST_TARGET: LazyLock<Option<String>> = LazyLock::new(|| {
     let version = cargo().arg("-vV").output().ok()?.stdout;
     String::from_utf8_lossy(&version).lines().find_map(|line| Some(line.strip_prefix("host: ")?.to_owned()))
 });
@@ -206,4 +241,26 @@ fn clean_if_sources_changed(program: &Program, target_dir: &str) -> anyhow::Resu
     }
 
     write_file(&hash_file, hash)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_first_compiler_error_is_reported_with_its_line() {
+        let diagnostic = |level: &str, file: &str, line: u8| {
+            let span = json!({ "is_primary": true, "file_name": file, "line_start": line });
+            json!({ "level": level, "message": format!("about {line}"), "spans": [span] })
+        };
+        let first_error = |diagnostics: Vec<Value>| first_compiler_error(diagnostics.into_iter(), Path::new("a.rs"));
+
+        let diagnostics = [("warning", 1), ("error", 2), ("error", 3)];
+        let diagnostics = diagnostics.map(|(level, line)| diagnostic(level, "a.rs", line));
+        assert_eq!(first_error(diagnostics.to_vec()).as_deref(), Some("line 2: about 2"));
+        assert_eq!(first_error(vec![diagnostic("error", GRADER_BINARY, 50)]).as_deref(), Some("about 50"));
+        assert_eq!(first_error(vec![json!({ "level": "error", "message": "No space left", "spans": [] })]), None);
+    }
 }

@@ -8,7 +8,8 @@ use super::{ANSWER_COPY_PATH, Program};
 /// Whether the answer may print something that should be shown. Collecting the output can take a second run.
 pub(super) fn are_wanted(program: &Program) -> bool {
     let may_print = |source: String| source.contains("print") || source.contains("dbg");
-    !program.is_submission && fs::read_to_string(program.package_dir.join(ANSWER_COPY_PATH)).is_ok_and(may_print)
+    let is_own_answer = !program.is_submission && program.confined_compiler.is_none();
+    is_own_answer && fs::read_to_string(program.package_dir.join(ANSWER_COPY_PATH)).is_ok_and(may_print)
 }
 
 /// Whether the grader stopped in a call that never returned, before it could select any output.

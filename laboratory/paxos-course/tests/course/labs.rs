@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 
 use crate::{
     support::{assert_exit, paxos},
-    transcript::run_transcript_in,
+    transcript::{run_transcript, run_transcript_in},
 };
 
 #[test]
@@ -40,6 +40,8 @@ fn a_student_passes_a_lab_and_a_teacher_grades_it() {
     run_transcript("lab_copy");
     check_page_uses_student_rule(temp_dir.path());
     run_transcript("lab_answers");
+    #[cfg(has_sandbox)]
+    crate::sandbox::check_confinement(temp_dir.path(), run_transcript);
     check_verdict_ignores_environment(temp_dir.path());
     run_transcript("lab_old_folder");
     run_transcript("lab_project");
@@ -54,6 +56,12 @@ fn a_student_passes_a_lab_and_a_teacher_grades_it() {
     if env::var_os("PAXOS_FULL").is_some() {
         check_cluster_with_real_build(temp_dir.path());
     }
+}
+
+#[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
+fn empty_and_large_classes_are_handled_and_other_files_are_kept() {
+    run_transcript("lab_class");
 }
 
 /// The student's own cargo home, which `lab_begin.txt` populates. All commands use it, because switching to another

@@ -2,6 +2,8 @@
 
 mod cluster;
 mod labs;
+#[cfg(has_sandbox)]
+mod sandbox;
 // These two files are shared with `paxos-cluster-tests`, and this crate uses only parts of them.
 #[allow(dead_code)]
 #[path = "../../../paxos-cluster-tests/tests/cluster/support.rs"]
