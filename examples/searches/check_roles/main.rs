@@ -13,7 +13,7 @@ mod schedules;
 
 use std::{env, error::Error, iter, process::ExitCode};
 
-use paxos_check::{Checkable, Limits, SearchError, Verdict, explore};
+use paxos_check::{Checkable, Exploration, Limits, SearchError, Verdict, explore};
 use paxos_messages::{Timed, Tunable as _, Tuning};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
@@ -82,10 +82,12 @@ fn check_protocol<P: Checkable + Scriptable<Timer: Timed>>(
     new_replica: NewReplica<P>,
 ) -> Result<ExitCode, Box<dyn Error>> {
     let mut searched = String::new();
+    let mut unchecked = String::new();
     for (number, scenario) in (1..).zip(scenarios) {
         eprintln!("searching {number} of {}: {}", scenarios.len(), scenario.description);
         match search(Run::new(&scenario.header(protocol), new_replica)?, scenario)? {
             Outcome::Holds { coverage } => searched += &coverage,
+            Outcome::Undecided { gaps } => unchecked += &gaps,
             Outcome::Fails(failure) => return failure.print(protocol, new_replica),
         }
     }
@@ -97,6 +99,13 @@ fn check_protocol<P: Checkable + Scriptable<Timer: Timed>>(
                 return failure.print(protocol, new_replica);
             }
         }
+    }
+
+    // An edit that stops all progress also leaves the searches nothing to check. The schedules come first, because a
+    // run that stalls explains more.
+    if !unchecked.is_empty() {
+        println!("undecided: no run fails, but these searches leave something unchecked\n{unchecked}{UNDECIDED_HELP}");
+        return Ok(ExitCode::from(3));
     }
 
     let mut scheduled = String::new();
@@ -118,6 +127,10 @@ enum Outcome {
     Holds {
         coverage: String,
     },
+    /// No run fails, but no value is chosen, or a timeout or fault never happens. `gaps` is the verdict's line.
+    Undecided {
+        gaps: String,
+    },
     Fails(Failure),
 }
 
@@ -131,22 +144,10 @@ fn search<P: Checkable + Scriptable>(mut run: Run<P>, scenario: &Scenario) -> Re
     let world: World<P> = run.world.with_nothing_spent();
     let limits = Limits { states: MAX_STATES, ..Limits::default() };
     let path = match explore(&world, &scenario.bounds()?, &limits, None, |_| {}) {
-        Ok(exploration) => {
-            let holds_in = |runs: &str| {
-                let star = if scenario.start.is_empty() { "" } else { " *" };
-                let warning = if exploration.is_value_chosen == Some(false) { " (no value is chosen)" } else { "" };
-                let coverage =
-                    format!("  {runs:<22}  {} nodes: {}{star}{warning}\n", scenario.nodes, scenario.description);
-                Ok(Outcome::Holds { coverage })
-            };
-            match exploration.report.verdict {
-                Verdict::Holds => return holds_in("every run"),
-                Verdict::NotExhaustive => {
-                    return holds_in(&format!("runs of up to {} steps", exploration.report.progress.depth));
-                }
-                Verdict::Violated { path, .. } => path,
-            }
-        }
+        Ok(exploration) => match exploration.report.verdict {
+            Verdict::Violated { path, .. } => path,
+            Verdict::Holds | Verdict::NotExhaustive => return Ok(outcome_without_failure(scenario, &exploration)),
+        },
         Err(SearchError::Panicked { path, .. }) => path,
         Err(error) => return Err(error.to_string().into()),
     };
@@ -157,6 +158,32 @@ fn search<P: Checkable + Scriptable>(mut run: Run<P>, scenario: &Scenario) -> Re
     let script = format!("{}# The checker found these steps.\n{}", run.script, commands.join("\n"));
     Ok(Outcome::Fails(Failure { script, stall: None }))
 }
+
+/// Judges a search in which no run fails, by what its runs have exercised.
+fn outcome_without_failure<C>(scenario: &Scenario, exploration: &Exploration<C>) -> Outcome {
+    let Scenario { nodes, description, .. } = scenario;
+    let gaps: Vec<_> = exploration.unexercised.iter().map(ToString::to_string).collect();
+    let gaps = gaps.join("; ");
+    let is_prepared = !scenario.start.is_empty();
+
+    // After a harmless edit that saves a round, a prepared state may already be the end of the run, with no timer or
+    // message left. The script's own steps have then been checked, and the verdict's line says what is missing.
+    let has_decided_early = is_prepared && exploration.is_value_chosen == Some(true);
+    if !gaps.is_empty() && !has_decided_early {
+        return Outcome::Undecided { gaps: format!("  {nodes} nodes: {description}: {gaps}\n") };
+    }
+
+    let runs = if exploration.report.has_explored_every_run() {
+        "every run".to_owned()
+    } else {
+        format!("runs of up to {} steps", exploration.report.progress.depth)
+    };
+    let star = if is_prepared { " *" } else { "" };
+    let remark = if gaps.is_empty() { String::new() } else { format!(" ({gaps})") };
+    Outcome::Holds { coverage: format!("  {runs:<22}  {nodes} nodes: {description}{star}{remark}\n") }
+}
+
+const UNDECIDED_HELP: &str = "help: change these scenarios in examples/searches/check_roles, or raise MAX_STATES";
 
 const SEARCH_NOTES: &str = "\
 * starts from a prepared state, and counts its steps from there
@@ -184,4 +211,5 @@ running node must learn the result. For multi, the schedules run again with the 
 
 A failing run goes to stdout as a script, which `cargo paxos run` can replay. Its diagram and explanation go to stderr.
 
-Exit code: 0 no run fails; 1 a run is unsafe, stalls or panics; 2 invalid arguments; 4 a scenario is invalid.";
+Exit code: 0 no run fails; 1 a run is unsafe, stalls or panics; 2 invalid arguments; 3 undecided: a search had
+nothing to check; 4 a scenario is invalid.";

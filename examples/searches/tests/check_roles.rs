@@ -1,6 +1,10 @@
 //! Tests `cargo check-roles` on the correct code, and on copies of the workspace in which one rule is broken.
 
-use std::{env, fs, path::Path, process::Command};
+use std::{
+    env, fs,
+    path::Path,
+    process::{Command, Output},
+};
 
 use paxos_sim::Script;
 
@@ -12,8 +16,6 @@ fn the_correct_roles_hold_within_the_listed_bounds() {
         let output = Command::new(PROGRAM).arg(protocol).output().unwrap();
         let verdict = String::from_utf8(output.stdout).unwrap();
         assert!(output.status.success(), "{verdict}{}", String::from_utf8_lossy(&output.stderr));
-
-        assert!(!verdict.contains("no value is chosen"), "{verdict}");
 
         let golden_file = format!("tests/output/{protocol}.txt");
         if env::var_os("UPDATE_GOLDEN").is_some() {
@@ -122,10 +124,7 @@ fn each_edit_to_a_role_gets_the_right_verdict() {
         assert_eq!(source.matches(old).count(), 1, "{file} has changed, so update the quotation `{old}` in this test");
         fs::write(&path, source.replace(old, new)).unwrap();
 
-        let mut cargo = Command::new(env!("CARGO"));
-        cargo.envs(["CARGO_TARGET_DIR", "CARGO_BUILD_BUILD_DIR"].map(|name| (name, workspace.path().join("target"))));
-        cargo.env_remove("CARGO_INCREMENTAL").current_dir(&workspace);
-        let output = cargo.args(["check-roles", protocol]).output().unwrap();
+        let output = check_roles_in(workspace.path(), protocol);
         fs::write(&path, source).unwrap();
 
         let errors = String::from_utf8_lossy(&output.stderr);
@@ -146,6 +145,31 @@ fn each_edit_to_a_role_gets_the_right_verdict() {
         }
         assert!(Script::parse(&String::from_utf8_lossy(&output.stdout)).unwrap().has_commands());
     }
+}
+
+/// Runs in a copy of the workspace whose first scenario has no requests.
+#[test]
+#[ignore = "long"]
+fn a_scenario_that_chooses_no_value_is_undecided() {
+    let workspace = tempfile::tempdir().unwrap();
+    copy_sources(Path::new("../.."), workspace.path());
+
+    let path = workspace.path().join("examples/searches/check_roles/scenarios.rs");
+    let source = fs::read_to_string(&path).unwrap();
+    fs::write(&path, source.replacen(r#"&[(1, "propose a"), (2, "propose b")]"#, "&[]", 1)).unwrap();
+
+    let output = check_roles_in(workspace.path(), "basic");
+    let verdict = String::from_utf8_lossy(&output.stdout);
+    assert_eq!(output.status.code(), Some(3), "{verdict}{}", String::from_utf8_lossy(&output.stderr));
+    assert!(verdict.starts_with("undecided: ") && verdict.contains("no value is chosen"), "{verdict}");
+}
+
+/// Builds and runs `cargo check-roles` in a copy of the workspace.
+fn check_roles_in(workspace: &Path, protocol: &str) -> Output {
+    let mut cargo = Command::new(env!("CARGO"));
+    cargo.envs(["CARGO_TARGET_DIR", "CARGO_BUILD_BUILD_DIR"].map(|name| (name, workspace.join("target"))));
+    cargo.env_remove("CARGO_INCREMENTAL").current_dir(workspace);
+    cargo.args(["check-roles", protocol]).output().unwrap()
 }
 
 /// Checks that the diagram has a row for each vote that, according to the note, chose a value.

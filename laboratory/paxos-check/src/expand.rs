@@ -19,10 +19,11 @@ use std::{
     thread,
 };
 
-use paxos_sim::{Bounds, ChoiceOf, Invariant, World, panics};
+use paxos_sim::{Bounds, ChoiceOf, Happening, Invariant, World, panics};
 
 use crate::{
     Checkable, Limits,
+    coverage::Coverage,
     error::NOT_DETERMINISTIC,
     fingerprint_set::FingerprintSet,
     sleep_sets::{PathEntry, SleepStatus},
@@ -45,6 +46,8 @@ pub(crate) struct NewState {
 pub(crate) struct Expansion {
     pub(crate) new_states: Vec<NewState>,
     pub(crate) choices_tried: usize,
+    /// What happened in the choices that were tried.
+    pub(crate) coverage: Coverage,
     /// The choice that ended the expansion early, if any.
     pub(crate) panic: Option<PanickingChoice>,
 }
@@ -61,39 +64,30 @@ pub(crate) struct Expander<'a, P: Checkable> {
     walkers: Vec<Walker<'a, P>>,
     bounds: &'a Bounds<P::Request>,
     limits: &'a Limits,
-    /// Set once a state with a chosen value has been found. Later states needn't be examined for one.
-    has_decision: AtomicBool,
-    /// Whether any batch came from a file, whose states haven't been examined for a chosen value.
-    has_loaded_batch: bool,
 }
 
 impl<'a, P: Checkable> Expander<'a, P> {
     pub(crate) fn new(initial: &World<P>, bounds: &'a Bounds<P::Request>, limits: &'a Limits) -> Self {
         let walkers = (0..limits.threads.get()).map(|_| Walker::new(initial, bounds)).collect();
-        Self { walkers, bounds, limits, has_decision: has_chosen_value(initial).into(), has_loaded_batch: false }
+        Self { walkers, bounds, limits }
     }
 
-    /// Whether a value is chosen in any state found so far, or `None` if that is unknown.
-    pub(crate) fn is_value_chosen(&self) -> Option<bool> {
-        let has_decision = self.has_decision.load(Ordering::Relaxed);
-        (has_decision || !self.has_loaded_batch).then_some(has_decision)
-    }
-
-    /// Expands the states in `batch`, which are all `depth` choices away from the initial state.
+    /// Expands the states in `batch`, which are all `depth` choices away from the initial state. `wanted` holds the
+    /// events that the search hasn't seen yet and has to look for.
     pub(crate) fn expand(
         &mut self,
         batch: Range<usize>,
         depth: usize,
         known_states: &FingerprintSet,
         steps: &Steps,
+        wanted: Coverage,
     ) -> Vec<Expansion> {
         let bounds = self.bounds;
-        let has_decision = &self.has_decision;
         let Limits { invariants, stop, .. } = self.limits;
         let workers = self.walkers.iter_mut().map(|walker| -> Worker<'_> {
             Box::new(move |state, expansion| {
                 let entry = walker.return_to(state, depth, steps);
-                expansion.expand_state(state, entry, bounds, invariants, known_states, has_decision);
+                expansion.expand_state(state, entry, bounds, invariants, known_states, wanted);
             })
         });
 
@@ -110,12 +104,10 @@ impl<'a, P: Checkable> Expander<'a, P> {
         known_states: &FingerprintSet,
         steps: &Steps,
     ) -> bool {
-        self.has_loaded_batch = true;
-
         let Some(entry) = self.walkers[0].go_to(first_state, depth, steps) else { return false };
         let mut expansion = Expansion::default();
         let invariants = &self.limits.invariants;
-        expansion.expand_state(first_state, entry, self.bounds, invariants, known_states, &self.has_decision);
+        expansion.expand_state(first_state, entry, self.bounds, invariants, known_states, Coverage::NONE);
 
         // Several choices can lead to the same state, but the file lists only the first of them.
         let children = &expansion.new_states;
@@ -197,7 +189,7 @@ impl Expansion {
         bounds: &Bounds<P::Request>,
         invariants: &[Invariant],
         known_states: &FingerprintSet,
-        has_decision: &AtomicBool,
+        wanted: Coverage,
     ) {
         let mut world = entry.world.clone();
         for (choice_index, (choice, status)) in entry.choices.iter().zip(&entry.sleep_statuses).enumerate() {
@@ -206,7 +198,9 @@ impl Expansion {
             }
 
             world.clone_from(&entry.world);
-            if let Err(message) = panics::catch(|| world.apply_within(bounds, choice, &mut ())) {
+            self.coverage.record_choice(choice);
+            let mut watch = |happening: Happening<'_, P>| self.coverage.record_happening(happening);
+            if let Err(message) = panics::catch(|| world.apply_within(bounds, choice, &mut watch)) {
                 self.panic = Some(PanickingChoice { parent, choice_index, message });
                 return;
             }
@@ -220,20 +214,10 @@ impl Expansion {
                 let choice_index = u16::try_from(choice_index).expect("a world has fewer than 65,536 choices");
                 let violated = world.newly_violated(invariants);
                 self.new_states.push(NewState { fingerprint, parent, choice_index, violated });
-
-                if !has_decision.load(Ordering::Relaxed) && has_chosen_value(&world) {
-                    has_decision.store(true, Ordering::Relaxed);
-                }
+                self.coverage.record_state(&world, wanted);
             }
         }
     }
-}
-
-/// Whether a quorum has voted for the same value in any slot and ballot.
-fn has_chosen_value<P: Checkable>(world: &World<P>) -> bool {
-    let history = world.history();
-    let quorums = &world.setting().quorums;
-    history.votes().iter().any(|(slot, vote, voters)| history.is_quorum(*slot, vote.ballot, *voters, quorums))
 }
 
 /// The number of states that a thread takes at a time.

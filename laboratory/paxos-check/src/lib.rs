@@ -3,7 +3,7 @@
 //!
 //! Starting from one state of the cluster, the search tries every *choice* (a possible next step, such as delivering a
 //! message) that the [`Bounds`] allow. The bounds list the clients' requests and limit the faults. The search ends in
-//! one of four ways:
+//! one of five ways:
 //!
 //! - **An invariant is violated.** The search reports a *shortest* counterexample, because a breadth-first search has
 //!   already checked every shorter run within the bounds. That run may still contain a disk sync that has nothing to do
@@ -14,9 +14,10 @@
 //!   immediately never stops sending them.
 //! - **No new states remain, and no invariant was violated.** The invariants hold in every run within the bounds. This
 //!   is a proof, but only for these bounds and this code.
+//! - **No new states remain, but the runs didn't exercise what was to be checked.** For example, no value was chosen,
+//!   or the bounds allow a lost disk but no node can crash. The invariants are about safety, so they would be true even
+//!   of a protocol that does nothing. The verdict is [`Verdict::NotExhaustive`], and [`explore`] says what was missing.
 //! - **A limit is reached.** No invariant has been violated so far, but a violation may exist in the unexplored states.
-//!
-//! The invariants are about safety, so they also hold for a protocol that never chooses a value.
 //!
 //! # The process must be deterministic
 //!
@@ -68,6 +69,7 @@
 
 mod search;
 
+mod coverage;
 mod error;
 mod expand;
 mod fingerprint_set;
@@ -77,6 +79,7 @@ mod state_file;
 mod steps;
 mod walk;
 
+pub use coverage::Unexercised;
 pub use error::SearchError;
 pub use paxos_sim::Bounds;
 pub use report::{Exploration, Limits, Progress, Report, Verdict};

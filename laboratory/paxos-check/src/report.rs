@@ -10,10 +10,16 @@ use std::{
 
 use paxos_sim::Invariant;
 
+use crate::Unexercised;
+
 /// The invariants that a search checks, and the limits at which it gives up without a conclusive result.
 #[derive(Clone, Debug)]
 pub struct Limits {
     /// The invariants, in the order in which they are checked.
+    ///
+    /// A search holds only if each of them has had something to judge, such as a read for `FreshReads`. The exception
+    /// is a list that has both `FreshReads` and `SameOrder`, as [`Invariant::ALL`] does. No protocol exercises both, so
+    /// such a list stands for the invariants that apply, and only requires that a value is chosen.
     pub invariants: Vec<Invariant>,
     /// The maximum number of distinct states.
     pub states: usize,
@@ -39,7 +45,8 @@ impl Default for Limits {
 /// The result of a search.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict<C> {
-    /// The invariants hold in every run within the bounds.
+    /// The invariants hold in every run within the bounds. The runs gave [the invariants](Limits::invariants) something
+    /// to judge, and included every kind of timeout and fault that the bounds allow.
     Holds,
     /// A counterexample: an invariant is violated at the end of this run. The search found no shorter run that violates
     /// an invariant, and removing any one choice from this run makes the violation disappear.
@@ -49,8 +56,11 @@ pub enum Verdict<C> {
         /// The choices that lead from the initial world to the violation.
         path: Vec<C>,
     },
-    /// The search reached a limit or was stopped before it had explored every run. It found no violation, but there may
-    /// be one in the unexplored states.
+    /// The search found no violation, but didn't cover enough to show that the invariants hold. There are two cases:
+    ///
+    /// - It reached a limit or was stopped, so there may be a violation in the unexplored states.
+    /// - It [explored every run](Report::has_explored_every_run), but none of them exercised an invariant, or a kind of
+    ///   timeout or fault that the bounds allow. [`Exploration::unexercised`] lists what was missing.
     NotExhaustive,
 }
 
@@ -105,15 +115,23 @@ pub struct Report<C> {
     pub progress: Progress,
 }
 
-/// A [`Report`], and whether its search reached a decision. Invariants hold trivially in runs that decide nothing.
-#[doc(hidden)]
+impl<C> Report<C> {
+    /// Whether the search ended because no new states remained.
+    #[must_use]
+    pub const fn has_explored_every_run(&self) -> bool {
+        self.progress.frontier == 0 && !matches!(self.verdict, Verdict::Violated { .. })
+    }
+}
+
+/// A [`Report`], and what the runs of its search have exercised.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Exploration<C> {
     /// The verdict and the statistics.
     pub report: Report<C>,
-    /// Whether a value is chosen in any of the states that were found. `None` if the search can't tell, because it read
-    /// some states from a file.
+    /// What the search was asked to check, but hasn't seen in any run. This is empty if the invariants hold.
+    pub unexercised: Vec<Unexercised>,
+    /// Whether a value is chosen in any run within the bounds. `None` if the search ended too early to tell.
     pub is_value_chosen: Option<bool>,
 }
 

@@ -13,6 +13,7 @@ use paxos_sim::{Bounds, ChoiceOf, World, minimise};
 
 use crate::{
     Checkable, Exploration, Limits, Progress, Report, SearchError, Verdict,
+    coverage::{Coverage, Requirements},
     error::replaying,
     expand::{Expander, Expansion, NewState},
     fingerprint_set::FingerprintSet,
@@ -95,12 +96,11 @@ pub fn try_check<P: Checkable>(
     explore(initial, bounds, limits, state_file, on_progress).map(|exploration| exploration.report)
 }
 
-/// Like [`try_check`], but also reports whether the search reached a decision. This is for the workspace's own tools.
+/// Like [`try_check`], but also reports what the search's runs have failed to exercise.
 ///
 /// # Errors
 ///
 /// The same as for [`try_check`].
-#[doc(hidden)]
 pub fn explore<P: Checkable>(
     initial: &World<P>,
     bounds: &Bounds<P::Request>,
@@ -125,15 +125,14 @@ fn run_search<P: Checkable>(
     file: Option<StateFile>,
     on_progress: &mut dyn FnMut(&Progress),
 ) -> Result<Exploration<ChoiceOf<P>>, SearchError<ChoiceOf<P>>> {
-    let mut search = Search::new(initial, file);
+    let mut search = Search::new(initial, Requirements::new(bounds, &limits.invariants), file);
     let mut expander = Expander::new(initial, bounds, limits);
     let mut depth = 0;
     let mut level = 0..1; // the numbers of the states at `depth`
 
     if let Some(invariant) = initial.violated(&limits.invariants) {
         let verdict = Verdict::Violated { invariant, path: Vec::new() };
-        let report = Report { verdict, progress: search.progress(0, 0) };
-        return Ok(Exploration { report, is_value_chosen: expander.is_value_chosen() });
+        return Ok(search.finish(verdict, 0, 0));
     }
 
     let verdict = 'search: loop {
@@ -146,6 +145,7 @@ fn run_search<P: Checkable>(
 
             for expansion in expansions {
                 search.choices_tried += expansion.choices_tried;
+                search.coverage = search.coverage.union(expansion.coverage);
                 for NewState { fingerprint, parent, choice_index, violated } in expansion.new_states {
                     let Some(state) = search.insert_state(fingerprint, parent, choice_index) else { continue };
                     if let Some(invariant) = violated {
@@ -183,7 +183,8 @@ fn run_search<P: Checkable>(
         // The states that this level has added form the next level.
         level = level.end..search.steps.len();
         if level.is_empty() {
-            break Verdict::Holds;
+            let is_exercised = search.requirements.unmet(search.coverage).is_empty();
+            break if is_exercised { Verdict::Holds } else { Verdict::NotExhaustive };
         }
         depth += 1;
         if depth >= limits.depth {
@@ -194,8 +195,7 @@ fn run_search<P: Checkable>(
     if let Some(file) = &search.file {
         file.sync()?;
     }
-    let report = Report { verdict, progress: search.progress(depth, search.steps.len() - level.start) };
-    Ok(Exploration { report, is_value_chosen: expander.is_value_chosen() })
+    Ok(search.finish(verdict, depth, search.steps.len() - level.start))
 }
 
 /// The data that a search accumulates. It doesn't store the states themselves, only each state's fingerprint and the
@@ -204,6 +204,10 @@ struct Search {
     known_states: FingerprintSet,
     steps: Steps,
     choices_tried: usize,
+    /// The events that must occur in some run before the search can hold.
+    requirements: Requirements,
+    /// The events that have occurred so far.
+    coverage: Coverage,
     /// `None` on platforms without a clock, such as WebAssembly.
     started_at: Option<Instant>,
     /// The time that earlier searches spent on the batches that have been read from the file.
@@ -213,13 +217,19 @@ struct Search {
 }
 
 impl Search {
-    fn new<P: Checkable>(initial: &World<P>, file: Option<StateFile>) -> Self {
+    fn new<P: Checkable>(initial: &World<P>, requirements: Requirements, file: Option<StateFile>) -> Self {
         let mut known_states = FingerprintSet::new();
         known_states.insert(initial.fingerprint());
+
+        let mut coverage = Coverage::NONE;
+        coverage.record_state(initial, requirements.wanted(Coverage::NONE));
+
         Self {
             known_states,
             steps: Steps::new(),
             choices_tried: 0,
+            requirements,
+            coverage,
             started_at: now(),
             earlier_elapsed: Duration::ZERO,
             file,
@@ -234,11 +244,12 @@ impl Search {
         batch: Range<usize>,
         depth: usize,
     ) -> io::Result<Vec<Expansion>> {
+        let wanted = self.requirements.wanted(self.coverage);
         let Some(file) = &mut self.file else {
-            return Ok(expander.expand(batch, depth, &self.known_states, &self.steps));
+            return Ok(expander.expand(batch, depth, &self.known_states, &self.steps, wanted));
         };
         let Some((saved, earlier_elapsed)) = file.load_batch(&batch)? else {
-            return Ok(expander.expand(batch, depth, &self.known_states, &self.steps));
+            return Ok(expander.expand(batch, depth, &self.known_states, &self.steps, wanted));
         };
 
         if !expander.matches_saved_batch(&saved, batch.start, depth, &self.known_states, &self.steps) {
@@ -253,7 +264,7 @@ impl Search {
     /// expanded.
     fn save_batch(&mut self, first_state: usize, choices_tried: usize) -> io::Result<()> {
         let elapsed = self.elapsed();
-        self.file.as_mut().map_or(Ok(()), |file| file.write_batch(first_state, choices_tried, elapsed))
+        self.file.as_mut().map_or(Ok(()), |file| file.write_batch(first_state, choices_tried, self.coverage, elapsed))
     }
 
     /// Adds the state that the choice at `choice_index` leads to from `parent`, and returns its number. Returns `None`
@@ -268,6 +279,14 @@ impl Search {
             file.push_state(fingerprint, parent, choice_index);
         }
         Some(self.steps.len() - 1)
+    }
+
+    /// Returns the result of a search that has ended with `verdict`.
+    fn finish<C>(&self, verdict: Verdict<C>, depth: usize, frontier: usize) -> Exploration<C> {
+        let report = Report { verdict, progress: self.progress(depth, frontier) };
+        let has_chosen = self.coverage.contains(Coverage::CHOSEN);
+        let is_value_chosen = (has_chosen || report.has_explored_every_run()).then_some(has_chosen);
+        Exploration { report, unexercised: self.requirements.unmet(self.coverage), is_value_chosen }
     }
 
     fn progress(&self, depth: usize, frontier: usize) -> Progress {

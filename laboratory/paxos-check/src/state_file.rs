@@ -1,19 +1,19 @@
 //! Saves the known states to a file while a search runs, so that an interrupted search can be resumed.
 //!
 //! ```text
-//!  0           8     12     16            ┌───────────── one for each batch, in order ─────────────┐
-//! ┌───────────┬─────┬──────┬───────┬─────┬──────┬───────┬───────┬──────┬─────┬─────────────────┬─────┬─ ─
-//! │"PXSTATES" │  1  │length│ text  │ CRC │ found│ tried │ first │ time │ CRC │ found × 14 bytes│ CRC │
-//! │           │ u32 │ u32  │       │ u32 │ u32  │ u64   │ u64   │ u64  │ u32 │                 │ u32 │
-//! └───────────┴─────┴──────┴───────┴─────┴──────┴───────┴───────┴──────┴─────┴─────────────────┴─────┴─ ─
-//!              └ version                        └ choices       └ nanoseconds     └ new states
+//!  0           8     12     16            ┌──────────────── one for each batch, in order ─────────────────┐
+//! ┌───────────┬─────┬──────┬───────┬─────┬──────┬───────┬───────┬──────┬──────┬─────┬─────────────────┬─────┬─ ─
+//! │"PXSTATES" │  1  │length│ text  │ CRC │ found│ tried │ first │ seen │ time │ CRC │ found × 14 bytes│ CRC │
+//! │           │ u32 │ u32  │       │ u32 │ u32  │ u64   │ u32   │ u32  │ u64  │ u32 │                 │ u32 │
+//! └───────────┴─────┴──────┴───────┴─────┴──────┴───────┴───────┴──────┴──────┴─────┴─────────────────┴─────┴─ ─
+//!              └ version                        └ choices              └ nanoseconds └ new states
 //! ```
 //!
-//! Numbers are little-endian. In a batch, `found` counts the new states, `tried` counts the choices, and `first` is the
-//! first state that was expanded. Each new state consists of its fingerprint (`u64`), its parent (`u32`), and the index
-//! of the choice that leads to it from that parent (`u16`). The text describes the search: the model, its setting,
-//! bounds and invariants, the fingerprint of the initial state, the batch size and the build. It omits the limits,
-//! because a search may be resumed with different ones.
+//! Numbers are little-endian. In a batch, `found` counts the new states, `tried` counts the choices, `first` is the
+//! first state that was expanded, and `seen` is the search's [`Coverage`] so far. Each new state consists of its
+//! fingerprint (`u64`), its parent (`u32`), and the index of the choice that leads to it from that parent (`u16`). The
+//! text describes the search: the model, its setting, bounds and invariants, the fingerprint of the initial state, the
+//! batch size and the build. It omits the limits, because a search may be resumed with different ones.
 //!
 //! Each batch is appended in a single write, once all its states have been expanded. A resumed search runs the usual
 //! loop but reads the batches from the file instead of expanding them, so it ends with the same counts. If the program
@@ -22,7 +22,8 @@
 //!
 //! A file shows only that the invariants held for the code that wrote it, so a search trusts it only if the *build*, a
 //! hash of the executable, is the same. Any other build leaves the file unchanged and saves to its own file next to
-//! it. Files from version 0.10.0 and earlier have no `build` line, so they always belong to another build.
+//! it. Files from version 0.10.0 and earlier have no `build` line, so they always belong to another build. Only
+//! the build that wrote the batches ever reads them, so their layout can change without a new format version.
 //!
 //! One build can still run different processes under the same model name. As a partial check for that mistake, a
 //! resumed search expands the first state of each batch again and compares the result with the file.
@@ -43,6 +44,7 @@ use paxos_sim::{Bounds, Invariant, World};
 
 use crate::{
     Checkable,
+    coverage::Coverage,
     expand::{Expansion, NewState},
 };
 
@@ -113,8 +115,10 @@ impl StateFile {
 
         let is_new = !file_start.starts_with(&header);
         if is_new {
-            // A prefix of the header is acceptable: the file is empty, or the program was killed while writing it.
-            if !header.starts_with(&file_start) {
+            // The program may have been killed while writing the header. Without the whole magic number, a prefix of
+            // the header could also be someone else's text.
+            let is_torn_header = file_start.starts_with(MAGIC) && header.starts_with(&file_start);
+            if !file_start.is_empty() && !is_torn_header {
                 return Err(unusable_file_error(path, &explain_header_mismatch(&file_start, description)));
             }
             file.write_all(&header).map_err(cannot("write"))?;
@@ -144,7 +148,7 @@ impl StateFile {
             .map_err(|error| io_error("read", &self.path, &error))?
         {
             BatchRead::Complete { first_state, expansion, elapsed, length }
-                if first_state == batch.start as u64
+                if first_state == batch.start
                     && expansion.new_states.iter().all(|state| batch.contains(&state.parent)) =>
             {
                 self.valid_end += length;
@@ -176,6 +180,7 @@ impl StateFile {
         &mut self,
         first_state: usize,
         choices_tried: usize,
+        coverage: Coverage,
         elapsed: Duration,
     ) -> io::Result<()> {
         if !self.is_appending {
@@ -185,8 +190,13 @@ impl StateFile {
         let state_count =
             u32::try_from(self.pending_states.len() / STATE_BYTES).expect("a search stores fewer than 2^32 states");
         let elapsed_nanos = u64::try_from(elapsed.as_nanos()).unwrap_or(u64::MAX);
-        let header_fields = [choices_tried as u64, first_state as u64, elapsed_nanos].map(u64::to_le_bytes);
-        let mut bytes = [&state_count.to_le_bytes(), header_fields.as_flattened()].concat();
+        let first_state = u32::try_from(first_state).expect("a search stores fewer than 2^32 states");
+
+        let mut bytes = state_count.to_le_bytes().to_vec();
+        bytes.extend((choices_tried as u64).to_le_bytes());
+        bytes.extend(first_state.to_le_bytes());
+        bytes.extend(coverage.0.to_le_bytes());
+        bytes.extend(elapsed_nanos.to_le_bytes());
         bytes.extend(crc32fast::hash(&bytes).to_le_bytes());
         bytes.extend(&self.pending_states);
         bytes.extend(crc32fast::hash(&self.pending_states).to_le_bytes());
@@ -231,7 +241,7 @@ enum BatchRead {
     /// A valid batch, with the new states that were found by expanding `first_state` and the states after it. `length`
     /// is the batch's size in the file. None of these states violates an invariant, because the search ends at the
     /// first violation without writing that batch.
-    Complete { first_state: u64, expansion: Expansion, elapsed: Duration, length: u64 },
+    Complete { first_state: usize, expansion: Expansion, elapsed: Duration, length: u64 },
     /// The end of the file, or an incomplete final batch. Either the program was killed while writing the batch, or
     /// some of its bytes never reached the disk.
     Torn,
@@ -252,7 +262,8 @@ fn read_batch(file: &mut impl io::Read, remaining_bytes: u64) -> io::Result<Batc
     }
 
     let u64_at = |offset: usize| u64::from_le_bytes(fields[offset..offset + 8].try_into().expect("eight bytes"));
-    let state_count = u32::from_le_bytes(fields[..4].try_into().expect("four bytes"));
+    let u32_at = |offset: usize| u32::from_le_bytes(fields[offset..offset + 4].try_into().expect("four bytes"));
+    let state_count = u32_at(0);
     let length = BATCH_HEADER_BYTES as u64 + u64::from(state_count) * STATE_BYTES as u64 + 4;
     if remaining_bytes < length {
         return Ok(BatchRead::Torn);
@@ -276,9 +287,11 @@ fn read_batch(file: &mut impl io::Read, remaining_bytes: u64) -> io::Result<Batc
     let expansion = Expansion {
         new_states: new_states.collect(),
         choices_tried: usize::try_from(u64_at(4)).map_err(io::Error::other)?,
+        coverage: Coverage(u32_at(16)),
         panic: None,
     };
-    Ok(BatchRead::Complete { first_state: u64_at(12), expansion, elapsed: Duration::from_nanos(u64_at(20)), length })
+    let first_state = u32_at(12) as usize;
+    Ok(BatchRead::Complete { first_state, expansion, elapsed: Duration::from_nanos(u64_at(20)), length })
 }
 
 /// Adds the failed action and the file's path to an operating system error.

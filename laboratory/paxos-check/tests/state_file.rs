@@ -104,22 +104,22 @@ fn resuming_after_a_limit_gives_the_same_result() {
 }
 
 #[test]
-fn a_search_reports_a_missing_decision_only_if_it_has_seen_every_state() {
+fn a_resumed_search_remembers_what_its_runs_have_exercised() {
     let (world, bounds) = world_and_bounds();
-    let is_value_chosen = |bounds: &Bounds<Request<char>>, file: &Path| {
-        let exploration = explore(&world, bounds, &Limits::default(), Some((file, "basic")), |_| {}).expect("a file");
-        assert_eq!(exploration.report.verdict, Verdict::Holds);
-        exploration.is_value_chosen
-    };
-
-    let (_directory, file) = temp_state_file();
-    assert_eq!(is_value_chosen(&bounds, &file), Some(true));
-    assert_ne!(is_value_chosen(&bounds, &file), Some(false), "the resumed search has skipped most states");
-
-    let (_directory, file) = temp_state_file();
     let only_asks = Bounds::requests(vec![(NodeId(1), Request::Learn)]);
-    assert_eq!(is_value_chosen(&only_asks, &file), Some(false));
-    assert_eq!(is_value_chosen(&only_asks, &file), None);
+    let limits = Limits { invariants: vec![Invariant::ChosenStaysChosen], ..Limits::default() };
+
+    for (bounds, verdict, is_value_chosen) in
+        [(bounds, Verdict::Holds, true), (only_asks, Verdict::NotExhaustive, false)]
+    {
+        // The second search reads all its states from the file.
+        let (_directory, file) = temp_state_file();
+        for _ in 0..2 {
+            let exploration = explore(&world, &bounds, &limits, Some((&file, "basic")), |_| {}).expect("a file");
+            assert_eq!(exploration.report.verdict, verdict);
+            assert_eq!(exploration.is_value_chosen, Some(is_value_chosen));
+        }
+    }
 }
 
 #[test]
@@ -158,7 +158,7 @@ fn a_search_resumes_from_a_truncated_file() {
     let bytes = fs::read(&file).expect("the file");
 
     // Truncate the file to nothing, inside its header, or inside a batch.
-    for length in (0..bytes.len()).step_by(90_001).chain([7, 40, bytes.len() - 1, bytes.len() - 20]) {
+    for length in (0..bytes.len()).step_by(90_001).chain([8, 40, bytes.len() - 1, bytes.len() - 20]) {
         fs::write(&file, &bytes[..length]).expect("the file");
         let report = search_with_file(&file, &limits).expect("the search continues");
         assert_eq!(summary(&report), expected, "of {length} bytes");
@@ -187,6 +187,7 @@ fn an_unusable_file_is_rejected_and_left_unchanged() {
     let length = bytes.len();
     let cases = [
         (b"a letter to a friend, longer than any header".repeat(99), "is not a state file"),
+        (b"P".to_vec(), "is not a state file"),
         (with_flipped_bits(8, 3), "uses format version 2"),
         (with_flipped_bits(20, 1), "has a damaged header"),
         (with_flipped_bits(length / 2, 1), "damaged at byte"),

@@ -2,7 +2,8 @@
 //!
 //! This file translates the flags into bounds for the single-decree protocols and the logs, and `epaxos.rs` does the
 //! same for EPaxos. With `--mutant`, the search runs a version of the protocol with a deliberate bug. `exhaustive.rs`
-//! runs the search and prints the verdict. `known_results.rs` contains the predefined searches.
+//! runs the search and prints the verdict, and `undecided.rs` explains why a search had nothing to check.
+//! `known_results.rs` contains the predefined searches.
 
 use std::process::ExitCode;
 
@@ -21,6 +22,7 @@ use serde_json::json;
 mod epaxos;
 mod exhaustive;
 mod known_results;
+mod undecided;
 
 use exhaustive::ExhaustiveSearch;
 use known_results::{check_claims, check_lamport, check_members};

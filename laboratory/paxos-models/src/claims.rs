@@ -17,11 +17,11 @@ mod shipped;
 use std::{io, path::Path};
 
 use paxos::cas::Edit;
-use paxos_check::{Checkable, Limits, Progress, Report, Verdict, explore};
+use paxos_check::{Checkable, Limits, Progress, Report, Unexercised, Verdict, explore};
 use paxos_messages::{Tunable, Tuning, multi, single::Request};
 use paxos_process::{NodeId, NodeSet, Process as _};
 use paxos_quorums::Quorums;
-use paxos_sim::{Bounds, Disk, Loopback, Setting, World};
+use paxos_sim::{Bounds, Disk, Invariant, Loopback, Setting, World};
 
 pub use cas::cas;
 #[cfg(feature = "coordination")]
@@ -172,11 +172,10 @@ impl Claim {
         limits: &Limits,
         on_progress: &mut dyn FnMut(&Progress),
     ) -> io::Result<Report<()>> {
-        self.explore(file, limits, on_progress).map(|(report, _is_value_chosen)| report)
+        self.explore(file, limits, on_progress).map(|(report, _unexercised)| report)
     }
 
-    /// Like [`check`](Self::check), but also returns whether a value is chosen in any state that the search found. That
-    /// is `None` if a resumed search can't tell.
+    /// Like [`check`](Self::check), but also returns what the claim is about and no run has exercised so far.
     ///
     /// # Errors
     ///
@@ -190,11 +189,12 @@ impl Claim {
         file: Option<&Path>,
         limits: &Limits,
         on_progress: &mut dyn FnMut(&Progress),
-    ) -> io::Result<(Report<()>, Option<bool>)> {
+    ) -> io::Result<(Report<()>, Vec<Unexercised>)> {
         use paxos::{instances, multi, raft, small};
 
         let limits = Limits { depth: self.depth.unwrap_or(usize::MAX), ..limits.clone() };
-        let search = Search { setting: self.setting, limits, file, on_progress };
+        let covers_only_elections = self.covers_only_elections();
+        let search = Search { setting: self.setting, limits, covers_only_elections, file, on_progress };
         let log_options = multi::Options::default();
         let multi_replica = |id, quorums| multi::Replica::new(id, quorums, log_options).tuned(self.tuning);
         let raft_replica = |id, quorums| raft::Replica::new(id, quorums, log_options).tuned(self.tuning);
@@ -252,19 +252,20 @@ impl Claim {
             Protocol::LateExpiry(bounds) => {
                 let mut search = search;
                 // The nodes generate commands of their own, which `Validity` would report as never requested.
-                search.limits.invariants.retain(|invariant| *invariant != paxos_sim::Invariant::Validity);
+                search.limits.invariants.retain(|invariant| *invariant != Invariant::Validity);
                 search.run_from("late expiry", bounds, &late_expiry::<paxos_coordination::Store>())
             }
         }
     }
 
     /// Returns whether `report` matches the expected result, or `None` if the search was inconclusive because it was
-    /// stopped or reached one of the caller's limits.
+    /// stopped, reached one of the caller's limits or didn't exercise the claim.
     #[must_use]
     pub fn is_confirmed_by(&self, report: &Report<()>) -> Option<bool> {
         let count_matches = report.progress.states == self.states;
         match (&report.verdict, self.depth) {
             (Verdict::Holds, None) => Some(count_matches),
+            (Verdict::NotExhaustive, _) if report.has_explored_every_run() && !count_matches => Some(false),
             (Verdict::NotExhaustive, Some(depth)) if report.progress.depth == depth => Some(count_matches),
             (Verdict::NotExhaustive, _) => None,
             // A depth-limited claim is also out of date if its search turns out to be exhaustive.
@@ -297,6 +298,8 @@ impl Change<paxos::multi::Replica<char>> for DropHeartbeats {
 struct Search<'a> {
     setting: Setting,
     limits: Limits,
+    /// Whether the search checks only promises, so that it doesn't have to choose a value.
+    covers_only_elections: bool,
     file: Option<&'a Path>,
     on_progress: &'a mut dyn FnMut(&Progress),
 }
@@ -308,7 +311,7 @@ impl Search<'_> {
         model: &str,
         bounds: &Bounds<P::Request>,
         make: impl Fn(NodeId, Quorums) -> P,
-    ) -> io::Result<(Report<()>, Option<bool>)> {
+    ) -> io::Result<(Report<()>, Vec<Unexercised>)> {
         let world = World::new(self.setting, |id| make(id, self.setting.quorums));
         self.run_from(model, bounds, &world)
     }
@@ -319,18 +322,23 @@ impl Search<'_> {
         model: &str,
         bounds: &Bounds<P::Request>,
         world: &World<P>,
-    ) -> io::Result<(Report<()>, Option<bool>)> {
-        let Self { limits, file, on_progress, .. } = self;
+    ) -> io::Result<(Report<()>, Vec<Unexercised>)> {
+        let Self { limits, covers_only_elections, file, on_progress, .. } = self;
         let exploration = explore(world, bounds, &limits, file.map(|file| (file, model)), on_progress)
             .map_err(|error| error.file_error_or_panic(world))?;
 
+        let mut unexercised = exploration.unexercised;
+        if covers_only_elections {
+            unexercised.retain(|missing| *missing != Unexercised::Invariant(Invariant::Agreement));
+        }
+
         let report = exploration.report;
         let verdict = match report.verdict {
-            Verdict::Holds => Verdict::Holds,
             Verdict::Violated { invariant, .. } => Verdict::Violated { invariant, path: Vec::new() },
-            Verdict::NotExhaustive => Verdict::NotExhaustive,
+            _ if report.has_explored_every_run() && unexercised.is_empty() => Verdict::Holds,
+            Verdict::Holds | Verdict::NotExhaustive => Verdict::NotExhaustive,
         };
-        Ok((Report { verdict, progress: report.progress }, exploration.is_value_chosen))
+        Ok((Report { verdict, progress: report.progress }, unexercised))
     }
 }
 

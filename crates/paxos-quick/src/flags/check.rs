@@ -15,6 +15,7 @@ use paxos_sim::{Disk, Invariant, Loopback, Setting};
 
 pub use self::epaxos::Epaxos;
 use super::names::{self, Mutant, name_parser};
+use crate::output::called;
 
 /// Model-check a protocol: search all runs within given bounds, shortest first
 #[derive(Args)]
@@ -108,7 +109,7 @@ tells you whether it was exhaustive.";
 const EXIT_CODES_HELP: &str = "
 
 Exit code: 0 all invariants hold in every run; 1 an invariant is violated or a node panics; 2 invalid arguments; 3 \
-undecided: a limit was reached first; 4 the command could not finish.";
+undecided: a limit was reached first, or no run exercised what was to be checked; 4 the command could not finish.";
 
 impl Check {
     /// Checks that the flags are compatible. For a protocol, this builds the cluster's configuration and discards it.
@@ -120,10 +121,8 @@ impl Check {
             CheckCommand::Small(flags) => flags.setting("small").map(drop),
             CheckCommand::Raft(flags) => flags.setting("raft").map(drop),
             CheckCommand::Epaxos(flags) => flags.setting().map(drop),
-            CheckCommand::Claims(flags) if flags.state_file.is_some() && flags.names.len() != 1 => {
-                Err("--state-file can hold only one search\nhelp: specify exactly one claim".to_owned())
-            }
-            CheckCommand::Claims(_) | CheckCommand::Lamport(_) | CheckCommand::Members(_) => Ok(()),
+            CheckCommand::Claims(flags) => flags.check(),
+            CheckCommand::Lamport(_) | CheckCommand::Members(_) => Ok(()),
         }
     }
 }
@@ -156,7 +155,7 @@ impl Basic {
     /// Returns a message for the user if the flags are incompatible.
     pub fn setting(&self, protocol: &str) -> Result<Setting, String> {
         let default_quorums = if protocol == "fast" { Rule::Fast } else { Rule::Majority };
-        let setting = self.search.setting(self.acceptors, default_quorums)?;
+        let setting = self.search.setting(protocol, self.acceptors, default_quorums)?;
 
         if self.proposers > self.acceptors {
             return Err("--proposers must not be larger than --nodes, because each proposer is a node".to_owned());
@@ -183,7 +182,7 @@ pub struct Multi {
     /// Total number of timers that can fire in a run, across all nodes
     #[arg(long, default_value_t = 0)]
     pub timeouts: u8,
-    /// Number of disks that can be lost in a run. A node can lose its disk only after a crash
+    /// Number of disks that can be lost in a run. Each loss needs one of the --crashes
     #[arg(long, default_value_t = 0)]
     pub losses: u8,
     /// Run a mutant (a variant with one deliberate bug) instead of the correct log: see `cargo paxos mutants`
@@ -200,12 +199,19 @@ impl Multi {
     ///
     /// Returns a message for the user if the flags are incompatible.
     pub fn setting(&self, protocol: &str) -> Result<Setting, String> {
-        let setting = self.search.setting(self.nodes, Rule::Majority)?;
+        let setting = self.search.setting(protocol, self.nodes, Rule::Majority)?;
 
         names::check_mutant_protocol(self.mutant, protocol)?;
         if self.losses > 0 && protocol != "multi" {
             let protocol_title = if protocol == "raft" { "Raft" } else { "paxos-small" };
             return Err(format!("{protocol_title} can't recover from a lost disk\nhelp: remove --losses"));
+        }
+        if self.losses > self.search.crashes {
+            return Err(format!(
+                "--losses must not be larger than --crashes, because a node loses its disk only after a crash\n\
+                 help: use --crashes {}",
+                self.losses
+            ));
         }
         if self.leaders > self.nodes {
             return Err("--leaders must not be larger than --nodes, because each leader is a node".to_owned());
@@ -232,7 +238,8 @@ pub struct SearchOptions {
     /// bugs. With in-flight, it misses none
     #[arg(long, default_value = "in-flight")]
     pub own: SelfDelivery,
-    /// Check only this invariant. You can repeat this option
+    /// Check only this invariant. You can repeat this option. The search is undecided if no run gives the invariant
+    /// something to check
     #[arg(long = "invariant", value_name = "NAME", value_parser = parse_invariant)]
     pub invariants: Vec<Invariant>,
     /// Search only runs of at most this many steps
@@ -262,8 +269,12 @@ pub struct SearchOptions {
 
 impl SearchOptions {
     /// Builds the configuration for a simulated cluster of the given size. It uses `default_quorums` unless the user
-    /// passed `--quorums`.
-    fn setting(&self, node_count: u8, default_quorums: Rule) -> Result<Setting, String> {
+    /// passed `--quorums`. Fails if a selected invariant doesn't apply to `protocol`.
+    fn setting(&self, protocol: &str, node_count: u8, default_quorums: Rule) -> Result<Setting, String> {
+        for invariant in &self.invariants {
+            check_invariant_applies(*invariant, protocol)?;
+        }
+
         let rule = self.quorums.unwrap_or(default_quorums);
         let quorums = rule.of(NodeSet::first(node_count)).map_err(|error| error.to_string())?;
 
@@ -275,6 +286,25 @@ impl SearchOptions {
         };
         Ok(Setting { quorums, disk, loopback })
     }
+}
+
+/// Checks that some search of `protocol` can give `invariant` something to judge.
+fn check_invariant_applies(invariant: Invariant, protocol: &str) -> Result<(), String> {
+    let is_log = matches!(protocol, "multi" | "small" | "raft");
+    let (subject, command) = match invariant {
+        Invariant::FreshReads => ("reads", "claims small-read-short"),
+        Invariant::LogsArePrefixes if !is_log => ("a log", "multi"),
+        Invariant::Visibility | Invariant::SameOrder if protocol != "epaxos" => {
+            ("commands with dependencies", "epaxos")
+        }
+        _ => return Ok(()),
+    };
+
+    Err(format!(
+        "--invariant {invariant} has nothing to check, because `check {protocol}` runs without {subject}\n\
+         help: choose another invariant, or a search with {subject}, such as `{} check {command}`",
+        called()
+    ))
 }
 
 /// Parses an invariant's name, ignoring case.
@@ -354,7 +384,7 @@ pub struct Members {
                                                     the table in the book
 
 Exit code: 0 all counts match the documentation; 1 a count differs; 2 invalid arguments; 3 undecided: the search was \
-stopped or reached a limit; 4 the command could not finish.")]
+stopped, reached a limit or had nothing to check; 4 the command could not finish.")]
 pub struct Claims {
     /// Searches to run [default: all but the largest]. `check claims --list` prints their names
     #[arg(value_parser = name_parser("claim"))]
@@ -383,6 +413,23 @@ pub struct Claims {
     /// Print the results as one JSON object
     #[arg(long)]
     pub json: bool,
+}
+
+impl Claims {
+    /// Checks that each flag has an effect on the selected searches.
+    fn check(&self) -> Result<(), String> {
+        if self.state_file.is_some() && self.names.len() != 1 {
+            return Err("--state-file can hold only one search\nhelp: specify exactly one claim".to_owned());
+        }
+        if !self.names.is_empty() && (self.quick || self.large) {
+            let flag = if self.quick { "--quick" } else { "--large" };
+            return Err(format!("{flag} has no effect on claims that you name\nhelp: remove {flag}, or the names"));
+        }
+        if self.list && self.threads.threads.is_some() {
+            return Err("--threads has no effect, because --list runs no search\nhelp: remove one of them".to_owned());
+        }
+        Ok(())
+    }
 }
 
 /// The number of threads for a search.

@@ -1,5 +1,6 @@
 //! Runs the model checker on one protocol and prints the verdict: either the invariants hold, or a counterexample
-//! violates one or makes a node panic, or the search stopped before it had covered every run.
+//! violates one or makes a node panic, or the search is undecided. It is undecided if it stopped before it had covered
+//! every run, or if its runs never exercised what it was asked to check.
 
 use std::{
     fmt::Display,
@@ -10,7 +11,7 @@ use std::{
 };
 
 use paxos_catalogue::{Decision, Graph, Log, Make, Subject, Visitor};
-use paxos_check::{Limits, Progress, Report, SearchError, Verdict, explore};
+use paxos_check::{Limits, Progress, Report, SearchError, Verdict, explore, try_check};
 use paxos_messages::{multi, single};
 use paxos_mutants::Mutant;
 use paxos_process::Value;
@@ -27,6 +28,7 @@ use paxos_sim::{
 };
 use serde_json::json;
 
+use super::undecided::{self, Gap};
 use crate::reporting::{self, StatusLine};
 
 /// An exhaustive search of a protocol or one of its mutants (versions with a deliberate bug), with requests of type
@@ -79,6 +81,10 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> ExhaustiveSearch<
         panics::hide_caught();
 
         let Self { search_options: flags, protocol, mutant, setting, .. } = self;
+        if let Some(mutant) = mutant {
+            undecided::require_searchable(*mutant).map_err(invalid)?;
+        }
+
         let initial_world = World::new(*setting, |id| new_process(id, setting.quorums));
         let world = match &self.start_script {
             Some(script) => {
@@ -107,13 +113,19 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> ExhaustiveSearch<
             mutant.map_or_else(|| (*protocol).to_owned(), |mutant| format!("{protocol}, {}", mutant.name()));
         let state_file = flags.state_file.as_deref().map(|file| (file, model_name.as_str()));
         let result = explore(&world, &bounds, &limits, state_file, |progress| status_line.show_progress(progress));
-        status_line.clear();
 
+        let mut is_value_chosen = None;
         let (outcome, path, progress) = match result {
             Ok(exploration) => {
+                is_value_chosen = exploration.is_value_chosen;
+                let is_complete = exploration.report.has_explored_every_run();
                 let Report { verdict, progress } = exploration.report;
                 match verdict {
-                    Verdict::Holds => (Outcome::Holds { is_value_chosen: exploration.is_value_chosen }, None, progress),
+                    Verdict::Holds => (self.confirm_holds(&world, &bounds, &limits, &status_line), None, progress),
+                    Verdict::NotExhaustive if is_complete => {
+                        let gaps = exploration.unexercised.into_iter().map(Gap::Unexercised).collect();
+                        (Outcome::Undecided(gaps), None, progress)
+                    }
                     Verdict::NotExhaustive => (Outcome::NotExhaustive, None, progress),
                     Verdict::Violated { invariant, path } => (Outcome::Violated(invariant), Some(path), progress),
                 }
@@ -121,19 +133,21 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> ExhaustiveSearch<
             Err(SearchError::Panicked { message, path, progress, .. }) => {
                 (Outcome::Panicked(message), Some(path), *progress)
             }
-            Err(error) => anyhow::bail!("{error}"),
-        };
-        let Some(path) = path else {
-            self.print(&outcome, &progress, &limits, None);
-            if outcome == (Outcome::Holds { is_value_chosen: Some(false) }) {
-                on_stderr(NOTHING_CHOSEN_WARNING);
+            Err(error) => {
+                status_line.clear();
+                anyhow::bail!("{error}")
             }
-            return Ok(ExitCode::from(if outcome == Outcome::NotExhaustive { UNDECIDED } else { 0 }));
+        };
+        status_line.clear();
+
+        let Some(path) = path else {
+            self.print(&outcome, &progress, &limits, is_value_chosen, None);
+            return Ok(ExitCode::from(if outcome == Outcome::Holds { 0 } else { UNDECIDED }));
         };
 
         let script = self.failing_script(outcome.invariant(), initial_world.clone(), world, &path)?;
         let run = FailingRun::new(&script, path.len(), outcome.invariant(), initial_world)?;
-        self.print(&outcome, &progress, &limits, Some(&run));
+        self.print(&outcome, &progress, &limits, is_value_chosen, Some(&run));
 
         let default_file_name = format!("{}.script", mutant.map_or(*protocol, |mutant| mutant.name()));
         if outcome.invariant().is_some() {
@@ -142,6 +156,30 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> ExhaustiveSearch<
             reporting::save_panicking_run(&script, flags.save.as_deref(), &default_file_name, flags.json)?;
         }
         Ok(ExitCode::from(1))
+    }
+
+    /// Decides the outcome of a complete search that found no violation. A mutant is known to be wrong, so its search
+    /// holds only if the bug shows within the bounds, by violating an invariant that the user didn't select.
+    fn confirm_holds<P: Subject<Request = Q>>(
+        &self,
+        world: &World<P>,
+        bounds: &Bounds<Q>,
+        limits: &Limits,
+        status_line: &StatusLine,
+    ) -> Outcome {
+        let Some(mutant) = self.mutant else { return Outcome::Holds };
+        let bug_is_hidden = Outcome::Undecided(vec![Gap::Bug(mutant)]);
+        if self.search_options.invariants.is_empty() {
+            return bug_is_hidden;
+        }
+
+        let limits = Limits { invariants: Invariant::ALL.to_vec(), ..limits.clone() };
+        match try_check(world, bounds, &limits, None, |progress| status_line.show_progress(progress)) {
+            Ok(Report { verdict: Verdict::Violated { .. }, .. }) => Outcome::Holds,
+            Ok(report) if report.has_explored_every_run() => bug_is_hidden,
+            // The first search has covered the same runs without a panic, so this one must have been interrupted.
+            _ => Outcome::NotExhaustive,
+        }
     }
 
     /// Formats a run that violates `invariant`, or ends in a panic if that is `None`. The search found `path` from
@@ -179,7 +217,14 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> ExhaustiveSearch<
     }
 
     /// Prints the verdict, the statistics and any failing run, as text or as JSON.
-    fn print(&self, outcome: &Outcome, progress: &Progress, limits: &Limits, failing_run: Option<&FailingRun<'_>>) {
+    fn print(
+        &self,
+        outcome: &Outcome,
+        progress: &Progress,
+        limits: &Limits,
+        is_value_chosen: Option<bool>,
+        failing_run: Option<&FailingRun<'_>>,
+    ) {
         let flags = self.search_options;
         let (counterexample, path_length) = failing_run.map(|run| (run.script, run.step_count)).unzip();
         let steps = path_length.map(|length| counted(length, "step")).unwrap_or_default();
@@ -192,22 +237,8 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> ExhaustiveSearch<
                 ("violated", format!("violated: {invariant}, after {steps}\n{}", invariant_note(*invariant)))
             }
             Outcome::Panicked(message) => ("panicked", format!("panicked after {steps}: {message}\n{PANIC_NOTE}")),
-            Outcome::Holds { .. } => {
-                let coverage_note = match self_delivery {
-                    SelfDelivery::InFlight => String::new(),
-                    SelfDelivery::AtOnce if self.start_script.is_some() => {
-                        format!("\n{SELF_DELIVERY_NOTE}, as the script's `loopback` line specifies")
-                    }
-                    SelfDelivery::AtOnce => {
-                        format!("\n{SELF_DELIVERY_NOTE}\nhelp: use --own in-flight to search the other runs too")
-                    }
-                };
-                let checked_invariants =
-                    if flags.invariants.is_empty() { "an invariant" } else { "an invariant that you selected" };
-                let text =
-                    format!("holds: no run within the search bounds violates {checked_invariants}{coverage_note}");
-                ("holds", text)
-            }
+            Outcome::Holds => ("holds", self.holds_message()),
+            Outcome::Undecided(gaps) => ("undecided", undecided::message(gaps, self.protocol)),
             Outcome::NotExhaustive => {
                 let text = not_exhaustive_message(progress, limits, flags.state_file.is_some());
                 ("not exhaustive", text)
@@ -229,7 +260,11 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> ExhaustiveSearch<
             }
             match outcome {
                 Outcome::Panicked(message) => output["panic"] = json!({"message": message}),
-                Outcome::Holds { is_value_chosen } => output["value_chosen"] = json!(is_value_chosen),
+                Outcome::Holds => output["value_chosen"] = json!(is_value_chosen),
+                Outcome::Undecided(gaps) => {
+                    output["value_chosen"] = json!(is_value_chosen);
+                    output["unexercised"] = gaps.iter().map(Gap::to_string).collect();
+                }
                 Outcome::NotExhaustive | Outcome::Violated(_) => {}
             }
             return say(output);
@@ -257,6 +292,25 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> ExhaustiveSearch<
         if let Some(run) = failing_run.filter(|run| !run.explanation.is_empty()) {
             say(format_args!("note: {}", run.explanation));
         }
+    }
+
+    /// Formats the verdict of a search that holds, with notes on what it doesn't show.
+    fn holds_message(&self) -> String {
+        let checked_invariants =
+            if self.search_options.invariants.is_empty() { "an invariant" } else { "an invariant that you selected" };
+        let mut text = format!("holds: no run within the search bounds violates {checked_invariants}");
+
+        if let Some(mutant) = self.mutant {
+            text +=
+                &format!("\nnote: {mutant} violates another invariant here, and may violate yours in larger bounds");
+        }
+        if self.setting.loopback == Loopback::AtOnce {
+            text += &match self.start_script {
+                Some(_) => format!("\n{SELF_DELIVERY_NOTE}, as the script's `loopback` line specifies"),
+                None => format!("\n{SELF_DELIVERY_NOTE}\nhelp: use --own in-flight to search the other runs too"),
+            };
+        }
+        text
     }
 }
 
@@ -291,10 +345,9 @@ impl<'a> FailingRun<'a> {
 /// How a search ended: with a [`Verdict`], or with the message of a process that panicked.
 #[derive(PartialEq, Eq)]
 enum Outcome {
-    /// `is_value_chosen` is `None` if a resumed search can't tell whether any run chooses a value.
-    Holds {
-        is_value_chosen: Option<bool>,
-    },
+    Holds,
+    /// The search covered every run, but those runs left something unchecked.
+    Undecided(Vec<Gap>),
     NotExhaustive,
     Violated(Invariant),
     Panicked(String),
@@ -319,10 +372,6 @@ fn search_limits(flags: &SearchOptions) -> anyhow::Result<Limits> {
         stop,
     })
 }
-
-const NOTHING_CHOSEN_WARNING: &str = "\
-warning: no value is chosen in any of these runs, so the verdict says little: a protocol that does nothing is safe too
-help: allow more requests or timeouts, or look for a bug that stops all progress with `cargo check-roles`";
 
 const SELF_DELIVERY_NOTE: &str =
     "note: the search covered only runs in which a node receives its own messages immediately";

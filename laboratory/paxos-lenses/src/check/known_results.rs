@@ -16,7 +16,7 @@ use paxos_models::{
 use paxos_mutants::{Mutant, shortest_run};
 use paxos_quick::{
     flags::check::{Claims, Lamport, Members},
-    output::{UNDECIDED, called, grouped, on_stderr, say, tell},
+    output::{UNDECIDED, called, grouped, say, tell},
     progress,
 };
 use serde_json::json;
@@ -146,10 +146,13 @@ pub(super) fn check_claims(flags: &Claims) -> anyhow::Result<ExitCode> {
         let result =
             claim.explore(flags.state_file.as_deref(), &limits, &mut |progress| status_line.show_progress(progress));
         status_line.clear();
-        let (report, is_value_chosen) = result?;
+        let (report, unexercised) = result?;
 
-        // This is `None` if the search was interrupted or reached a limit.
-        let is_confirmed = claim.is_confirmed_by(&report);
+        // This is `None` if the search was interrupted, reached a limit or didn't exercise the claim.
+        let mut is_confirmed = claim.is_confirmed_by(&report);
+        if is_confirmed == Some(true) && !unexercised.is_empty() {
+            is_confirmed = None;
+        }
         if let (Some(file), Some(true)) = (&flags.update, is_confirmed) {
             update_result = update_result.and(update_markdown_row(file, &claim, &report.progress));
         }
@@ -158,8 +161,6 @@ pub(super) fn check_claims(flags: &Claims) -> anyhow::Result<ExitCode> {
         rows.push(report_claim(flags, &claim, &report.progress, is_confirmed));
         if claim.covers_only_elections() {
             election_claims.push(claim.name);
-        } else if is_confirmed.is_some() && is_value_chosen == Some(false) {
-            on_stderr(format_args!("warning: no value is chosen in any run of {}", claim.name));
         }
     }
 
@@ -202,7 +203,7 @@ fn report_claim(flags: &Claims, claim: &Claim, progress: &Progress, is_confirmed
         (Some(true), None) => "holds".to_owned(),
         (Some(true), Some(depth)) => format!("holds in runs of up to {depth} steps"),
         (Some(false), _) => format!("NOT as claimed: expected {} states and no violation", grouped(claim.states)),
-        (None, _) => "undecided: the search was interrupted or reached a limit".to_owned(),
+        (None, _) => "undecided: the search was interrupted, reached a limit or had nothing to check".to_owned(),
     };
 
     let description = claim.description;
@@ -255,8 +256,16 @@ fn update_markdown_row(file: &Path, claim: &Claim, progress: &Progress) -> anyho
         )
     })?;
 
-    let text = text.replace(row, &markdown_row(claim, progress));
-    fs::write(file, text).with_context(|| format!("cannot write {path}"))
+    // Other lines may quote the row, so only whole lines are replaced.
+    let mut updated_text = String::new();
+    for line in text.split_inclusive('\n') {
+        if line.trim_end() == row {
+            updated_text += &line.replace(row, &markdown_row(claim, progress));
+        } else {
+            updated_text += line;
+        }
+    }
+    fs::write(file, updated_text).with_context(|| format!("cannot write {path}"))
 }
 
 /// How many more states than TLC the search may find before it stops. A model with a rule that is too weak has extra

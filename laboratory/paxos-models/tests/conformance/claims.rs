@@ -78,26 +78,25 @@ fn small_claims_hold_with_the_expected_state_counts() {
     }
 }
 
-/// The invariants hold trivially in a search that decides nothing. Most claims reach a decision within a few thousand
-/// states, so this test can cover even the largest ones.
+/// The invariants hold trivially in a search that decides nothing, and a fault that never happens tests nothing. Most
+/// claims exercise both within a few thousand states, so this test can cover even the largest ones.
 #[test]
-fn every_claim_reaches_a_decision() {
-    let reaches_decision = |claim: &claims::Claim| {
+fn every_claim_reaches_a_decision_and_exercises_its_faults() {
+    let is_exercised = |claim: &claims::Claim| {
         [1_000, 10_000, 100_000, usize::MAX].into_iter().any(|states| {
             let limits = Limits { states, ..Limits::default() };
-            let (_report, is_value_chosen) = claim.explore(None, &limits, &mut |_| {}).expect("no file");
-            is_value_chosen == Some(true)
+            let (_report, unexercised) = claim.explore(None, &limits, &mut |_| {}).expect("no file");
+            unexercised.is_empty()
         })
     };
 
-    let (elections, others): (Vec<_>, Vec<_>) =
-        claims::all().into_iter().partition(claims::Claim::covers_only_elections);
+    let claims = claims::all();
+    let undecided: Vec<_> = claims.iter().filter(|claim| !is_exercised(claim)).map(|claim| claim.name).collect();
+    assert!(undecided.is_empty(), "no run chooses a value, or an allowed fault never happens, in {undecided:?}");
 
-    let undecided: Vec<_> = others.iter().filter(|claim| !reaches_decision(claim)).map(|claim| claim.name).collect();
-    assert!(undecided.is_empty(), "no value is chosen in any run of {undecided:?}");
-
-    // The book names these exceptions, and explains what they check.
-    let exceptions: Vec<_> = elections.iter().map(|claim| claim.name).collect();
+    // These claims don't have to choose a value. The book names them, and explains what they check.
+    let elections = claims.iter().filter(|claim| claim.covers_only_elections());
+    let exceptions: Vec<_> = elections.map(|claim| claim.name).collect();
     assert_eq!(exceptions, ["log-campaigns", "log-campaigns-crash-short", "log-lost-short", "log-lost-crashes-short"]);
 }
 

@@ -79,7 +79,7 @@ impl Epaxos {
             );
         }
 
-        self.search.setting(self.nodes, Rule::Majority)
+        self.search.setting("epaxos", self.nodes, Rule::Majority)
     }
 }
 
