@@ -77,7 +77,8 @@ macro_rules! conformance {
 ///
 /// # Panics
 ///
-/// If two runs with the same seed differ, in which case a failing run couldn't be reproduced.
+/// If two runs with the same seed differ, in which case a failing run couldn't be reproduced. Also panics if there are
+/// no seeds or no run takes a step.
 pub fn the_same_seed_is_the_same_run<S: System<Process: Observed<Decree: Display>>>(system: &S, seeds: Range<u64>) {
     let run_with_trace = |seed| {
         let mut trace = Trace::new(Vec::new(), system.setting().quorums.members());
@@ -85,9 +86,11 @@ pub fn the_same_seed_is_the_same_run<S: System<Process: Observed<Decree: Display
         (path, trace.finish().expect("writing to memory never fails"))
     };
 
+    let mut tested_steps = 0;
     for seed in seeds {
         let (first_path, first_trace) = run_with_trace(seed);
         let (second_path, second_trace) = run_with_trace(seed);
+        tested_steps += first_path.len();
 
         let common_prefix_len =
             first_path.iter().zip(&second_path).take_while(|(first, second)| first == second).count();
@@ -101,6 +104,8 @@ pub fn the_same_seed_is_the_same_run<S: System<Process: Observed<Decree: Display
             "seed {seed}: two runs with this seed take the same steps but write different traces"
         );
     }
+
+    assert_tested(tested_steps);
 }
 
 /// Checks safety and liveness: no run violates an invariant, and the cluster makes progress again once the faults stop.
@@ -128,10 +133,13 @@ pub fn every_run_holds_and_recovers<S: System>(system: &S, seeds: Range<u64>) {
 /// # Panics
 ///
 /// If the clusters diverge, for example because a step reads a clock, uses random numbers or iterates over an unordered
-/// map.
+/// map. Also panics if there are no seeds or no run takes a step.
 pub fn every_step_is_deterministic<S: System>(system: &S, seeds: Range<u64>) {
+    let mut tested_steps = 0;
     for seed in seeds {
         let run = simulate(system, seed, &mut ());
+        tested_steps += run.path.len();
+
         // Replay the run's choices in two identical worlds, and compare them after each choice.
         let mut twins = [(); 2].map(|()| World::new(system.setting(), |id| system.make(id)));
 
@@ -171,6 +179,8 @@ pub fn every_step_is_deterministic<S: System>(system: &S, seeds: Range<u64>) {
 
         assert!(twins[0] == twins[1], "seed {seed} is not deterministic: the final state differs between runs");
     }
+
+    assert_tested(tested_steps);
 }
 
 /// Checks that a process restored from a checkpoint has the same promise as the original, and every vote that can still
@@ -179,9 +189,13 @@ pub fn every_step_is_deterministic<S: System>(system: &S, seeds: Range<u64>) {
 /// # Panics
 ///
 /// If the checkpoint omits any of these. A node that crashed after writing such a checkpoint could break its promises.
+/// Also panics if there are no seeds or no run takes a step.
 pub fn a_checkpoint_keeps_promises_and_votes<S: System>(system: &S, seeds: Range<u64>) {
+    let mut tested_steps = 0;
     for seed in seeds {
         let run = simulate(system, seed, &mut ());
+        tested_steps += run.path.len();
+
         let mut world = World::new(system.setting(), |id| system.make(id));
         // The state in which each node starts before replaying any records. After a node loses its disk, this is the
         // state in which it starts its recovery.
@@ -207,12 +221,20 @@ pub fn a_checkpoint_keeps_promises_and_votes<S: System>(system: &S, seeds: Range
             }
         }
     }
+
+    assert_tested(tested_steps);
 }
 
 /// The former name of [`a_checkpoint_keeps_promises_and_votes`].
 #[deprecated(note = "use `a_checkpoint_keeps_promises_and_votes`")]
 pub fn a_checkpoint_stands_by_what_was_said<S: System>(system: &S, seeds: Range<u64>) {
     a_checkpoint_keeps_promises_and_votes(system, seeds);
+}
+
+/// Fails a test whose runs took no steps, because it would otherwise pass without having checked anything.
+#[track_caller]
+fn assert_tested(steps: usize) {
+    assert!(steps > 0, "nothing was tested, because there are no seeds or no run took a step");
 }
 
 /// Replays a checkpoint of `process` into a copy of `blank`, and returns the resulting acceptor state.

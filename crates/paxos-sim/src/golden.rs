@@ -21,16 +21,20 @@ use crate::{
 ///
 /// # Panics
 ///
-/// If a script can't be read or replayed, violates an invariant unexpectedly, or produces different text.
+/// If `directory` is empty, or if a script has no commands, can't be read or replayed, violates an invariant
+/// unexpectedly, or produces different text.
 pub fn golden<P: Scriptable>(directory: impl AsRef<Path>, make_world: impl Fn(&Header) -> World<P>) -> usize {
+    let directory = directory.as_ref();
     let entries = fs::read_dir(directory).expect("cannot read the folder of scripts");
     let mut paths: Vec<_> = entries.map(|entry| entry.expect("cannot list the scripts").path()).collect();
     paths.sort();
+    assert!(!paths.is_empty(), "nothing was tested, because {} contains no scripts", directory.display());
 
     for path in &paths {
         let name = path.display();
         let stored_text = fs::read_to_string(path).unwrap_or_else(|error| panic!("cannot read {name}: {error}"));
         let script = Script::parse(&stored_text).unwrap_or_else(|error| panic!("{name}: {error}"));
+        assert!(script.has_commands(), "{name} tests nothing, because it has no commands");
 
         let replayed =
             script.replay(make_world(&script.header), &mut ()).unwrap_or_else(|error| panic!("{name}: {error}"));

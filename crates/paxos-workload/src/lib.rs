@@ -104,7 +104,8 @@ impl<M: StateMachine> Simulation<M> {
     /// - a command, query or response is too long, or cannot be encoded and decoded,
     /// - an [invariant](Self::invariant) does not hold.
     ///
-    /// It also panics if a version is incompatible with the previous version's commands, queries or responses.
+    /// It also panics if `seeds` is empty, or if a version is incompatible with the previous version's commands, queries
+    /// or responses.
     #[track_caller]
     pub fn run(&self, seeds: Range<u64>) {
         self.run_with_part::<()>(seeds);
@@ -114,6 +115,8 @@ impl<M: StateMachine> Simulation<M> {
     /// next to the state machine but isn't replicated.
     #[track_caller]
     pub fn run_with_part<P: NodePart<M>>(&self, seeds: Range<u64>) {
+        assert!(!seeds.is_empty(), "nothing would be tested, because the range of seeds {seeds:?} is empty");
+
         // One program per version of `M`, newest first.
         let programs: Vec<_> = successors(Some(Program::of::<M>()), Program::earlier).collect();
         if let Some(incompatibility) = programs[0].mistake() {

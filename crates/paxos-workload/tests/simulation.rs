@@ -75,6 +75,12 @@ fn a_state_machine_that_reads_a_clock_fails() {
 }
 
 #[test]
+#[should_panic(expected = "the range of seeds 3..3 is empty")]
+fn a_simulation_without_seeds_fails() {
+    Simulation::<Sum>::new(|_| Request::Add(1)).run(3..3);
+}
+
+#[test]
 #[should_panic(expected = "seed 3")]
 fn a_panic_is_reported_with_its_seed() {
     Simulation::<Sum>::new(|_| Request::Panic).run(3..4);

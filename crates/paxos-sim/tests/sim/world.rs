@@ -211,3 +211,11 @@ fn golden_scripts_match_their_stored_output() {
         golden(directory, |header| World::new(header.setting(), |id| Replica::<String>::new(id, header.quorums)));
     assert!(count >= 3, "there are scripts: {count}");
 }
+
+#[test]
+#[should_panic(expected = "contains no scripts")]
+fn a_golden_test_without_scripts_fails() {
+    let directory = concat!(env!("CARGO_TARGET_TMPDIR"), "/no-golden-scripts");
+    std::fs::create_dir_all(directory).unwrap();
+    golden(directory, |header| World::new(header.setting(), |id| Replica::<String>::new(id, header.quorums)));
+}

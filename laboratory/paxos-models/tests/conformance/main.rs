@@ -97,6 +97,15 @@ conformance!(kv_on_raft, store_on_log(paxos_raft::Replica::new), 0..default_seed
 conformance!(kv_on_basic, store_on_log(paxos_instances::OfBasic::new), 0..default_seed_count());
 conformance!(kv_on_fast, store_on_log(paxos_instances::OfFast::new).with(fast_quorums()), 0..default_seed_count());
 
+#[test]
+fn no_conformance_test_passes_without_seeds() {
+    let system = || simulated::basic(3, BasicReplica::new);
+    assert!(catch_unwind(|| conformance::the_same_seed_is_the_same_run(&system(), 0..0)).is_err());
+    assert!(catch_unwind(|| conformance::every_run_holds_and_recovers(&system(), 0..0)).is_err());
+    assert!(catch_unwind(|| conformance::every_step_is_deterministic(&system(), 0..0)).is_err());
+    assert!(catch_unwind(|| conformance::a_checkpoint_keeps_promises_and_votes(&system(), 0..0)).is_err());
+}
+
 fn untuned_multi(id: NodeId, quorums: Quorums, options: Options) -> paxos_multi::Replica<String> {
     paxos_multi::Replica::new(id, quorums, options).tuned(Tuning::NONE)
 }
