@@ -29,7 +29,7 @@ pub struct Explanation {
 
 impl Explanation {
     /// Explains why `calls`, which must all be on the same key, have no valid order.
-    pub(crate) fn new(calls: &[Call]) -> Self {
+    pub(crate) fn new(calls: &[&Call]) -> Self {
         // The return time and position of each call that returned, in the order of the responses.
         let mut responses: Vec<(u64, usize)> =
             calls.iter().enumerate().filter_map(|(position, call)| Some((call.return_time()?, position))).collect();
@@ -43,7 +43,7 @@ impl Explanation {
         let mut invalid_len = responses.len();
         while valid_len + 1 < invalid_len {
             let middle = valid_len.midpoint(invalid_len);
-            let result = search(&history_as_of(calls, responses[middle - 1]), MAX_SEARCH_BYTES);
+            let result = search_part(&history_as_of(calls, responses[middle - 1]));
             if matches!(result, SearchResult::Order(..)) {
                 valid_len = middle;
             } else {
@@ -52,7 +52,7 @@ impl Explanation {
         }
 
         let valid_calls = valid_len.checked_sub(1).map_or_else(Vec::new, |last| history_as_of(calls, responses[last]));
-        let SearchResult::Order(order, value) = search(&valid_calls, MAX_SEARCH_BYTES) else {
+        let SearchResult::Order(order, value) = search_part(&valid_calls) else {
             unreachable!("an order was already found for these calls");
         };
 
@@ -63,11 +63,17 @@ impl Explanation {
     }
 }
 
+/// Searches a part of the history, within the memory limit for explanations.
+fn search_part(calls: &[Call]) -> SearchResult {
+    let max_bytes = BASE_SEARCH_BYTES.saturating_add(calls.len().saturating_mul(SEARCH_BYTES_PER_CALL));
+    search(&Vec::from_iter(calls), max_bytes)
+}
+
 /// Returns the history as it looked at time `now`, when the call at `last_position` returned. Calls that hadn't started
 /// are omitted. Writes that were still in flight get an unknown outcome, and reads that were still in flight are
 /// omitted because they have no effect.
-fn history_as_of(calls: &[Call], (now, last_position): (u64, usize)) -> Vec<Call> {
-    let started_calls = calls.iter().enumerate().filter(|(_, call)| call.invoke <= now);
+fn history_as_of(calls: &[&Call], (now, last_position): (u64, usize)) -> Vec<Call> {
+    let started_calls = calls.iter().copied().enumerate().filter(|(_, call)| call.invoke <= now);
     let visible_calls = started_calls.filter_map(|(position, call)| match call.return_time() {
         Some(time) if (time, position) <= (now, last_position) => Some(call.clone()),
         _ if matches!(call.action, Action::Get { .. }) => None,
@@ -103,6 +109,8 @@ impl fmt::Display for Explanation {
 }
 
 /// The memory limit (128 MiB) for each of the few searches needed to build an explanation.
-const MAX_SEARCH_BYTES: usize = 1 << 27;
+const BASE_SEARCH_BYTES: usize = 1 << 27;
+/// The amount by which each call raises that limit, so that a long history doesn't reach it by its length alone.
+const SEARCH_BYTES_PER_CALL: usize = 800;
 /// The maximum number of calls from the valid prefix that are displayed.
 const MAX_DISPLAYED_CALLS: usize = 10;

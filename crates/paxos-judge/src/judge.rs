@@ -40,7 +40,7 @@ impl fmt::Display for Verdict {
             Self::NotLinearizable(explanation) => explanation.fmt(f),
             Self::Undecided { key } => write!(
                 f,
-                "undecided: the checker reached its memory limit, because too many operations on key {key:?} overlap"
+                "undecided: the checker reached its memory limit while searching for a valid order on key {key:?}"
             ),
         }
     }
@@ -50,7 +50,7 @@ impl fmt::Display for Verdict {
 ///
 /// For each key, the checker searches for a valid order of that key's operations. It gives up once the search has used
 /// about 1 GiB of memory, which is enough for roughly ten million search states when a few dozen clients use the key
-/// concurrently.
+/// concurrently, or for about a million operations on the key if they run one after another.
 ///
 /// # Errors
 ///
@@ -69,9 +69,9 @@ pub fn judge(history: &[Call]) -> Result<Verdict, MisuseError> {
 pub fn judge_within(history: &[Call], max_bytes: usize) -> Result<Verdict, MisuseError> {
     check_clients_are_sequential(history)?;
 
-    let mut calls_by_key: BTreeMap<&str, Vec<Call>> = BTreeMap::new();
+    let mut calls_by_key: BTreeMap<&str, Vec<&Call>> = BTreeMap::new();
     for call in history.iter().filter(|call| is_relevant(call)) {
-        calls_by_key.entry(&call.key).or_default().push(call.clone());
+        calls_by_key.entry(&call.key).or_default().push(call);
     }
 
     let mut undecided_key = None;

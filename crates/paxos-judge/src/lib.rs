@@ -64,6 +64,8 @@ mod search;
 
 mod transition;
 
+mod prefixes;
+
 mod call_counts;
 
 mod timeline;

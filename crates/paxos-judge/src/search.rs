@@ -28,6 +28,7 @@
 use crate::{
     Call,
     call_counts::CallCounts,
+    prefixes::Prefixes,
     timeline::{Event, Timeline},
     transition::{Effect, Precondition, Transition, ValueTable},
     visited::VisitedStates,
@@ -47,7 +48,11 @@ pub(crate) enum SearchResult {
 
 /// Searches for a valid order of `calls`, using at most about `max_bytes` of memory. The calls must all be on the same
 /// key, and none may have failed.
-pub(crate) fn search(calls: &[Call], max_bytes: usize) -> SearchResult {
+pub(crate) fn search(calls: &[&Call], max_bytes: usize) -> SearchResult {
+    let Some(max_bytes) = max_bytes.checked_sub(calls.len().saturating_mul(BYTES_PER_CALL)) else {
+        return SearchResult::MemoryLimitReached;
+    };
+
     let Some(mut search) = Search::new(calls) else { return SearchResult::NoOrder };
     if search.counts.has_unreachable_observation(search.current_value) {
         return SearchResult::NoOrder;
@@ -102,7 +107,7 @@ struct Search<'a> {
     returned_count: usize,
     /// The remaining calls that returned, in chronological order.
     timeline: Timeline,
-    values: ValueTable,
+    values: Prefixes,
     counts: CallCounts,
     /// The ID of the key's value after the calls in `steps`.
     current_value: usize,
@@ -127,12 +132,12 @@ struct Step {
 
 impl<'a> Search<'a> {
     /// Prepares a search. Returns `None` if a response contradicts itself.
-    fn new(calls: &'a [Call]) -> Option<Self> {
+    fn new(calls: &[&'a Call]) -> Option<Self> {
         let is_unknown = |position: &usize| calls[*position].return_time().is_none();
         let mut input_positions: Vec<usize> = (0..calls.len()).collect();
         input_positions.sort_by_key(|position| (is_unknown(position), calls[*position].invoke));
         let returned_count = input_positions.partition_point(|position| !is_unknown(position));
-        let calls: Vec<&Call> = input_positions.iter().map(|position| &calls[*position]).collect();
+        let calls: Vec<&Call> = input_positions.iter().map(|position| calls[*position]).collect();
 
         let mut values = ValueTable::new();
         let transitions: Vec<Transition> =
@@ -148,7 +153,7 @@ impl<'a> Search<'a> {
             transitions,
             returned_count,
             timeline,
-            values,
+            values: Prefixes::new(values),
             counts,
             current_value: ValueTable::ABSENT,
             steps: Vec::new(),
@@ -160,7 +165,25 @@ impl<'a> Search<'a> {
     /// Returns the order built so far, together with the value that it leads to.
     fn current_order(&self) -> SearchResult {
         let order = self.steps.iter().map(|step| self.input_positions[step.call]).collect();
-        SearchResult::Order(order, self.values.text(self.current_value).map(str::to_owned))
+        SearchResult::Order(order, self.current_text())
+    }
+
+    /// Rebuilds the text of the current value by replaying the steps.
+    fn current_text(&self) -> Option<String> {
+        let mut text = None;
+        for step in &self.steps {
+            match self.transitions[step.call].effect {
+                Effect::Set(value) => text = self.values.text(value).map(str::to_owned),
+                Effect::Swap { expected, new_value } if expected == step.previous_value => {
+                    text = self.values.text(new_value).map(str::to_owned);
+                }
+                Effect::Keep | Effect::Swap { .. } => {}
+                Effect::Append(suffix) => {
+                    text.get_or_insert_default().push_str(self.values.text(suffix).unwrap_or_default());
+                }
+            }
+        }
+        text
     }
 
     /// Whether `call` started no later than `other` returned. Returns false if `call` is past the last index.
@@ -194,7 +217,7 @@ impl<'a> Search<'a> {
             Effect::Set(value) => value,
             Effect::Swap { expected, new_value: value } if expected == self.current_value => value,
             Effect::Keep | Effect::Swap { .. } => self.current_value,
-            Effect::Append(suffix) => self.values.intern_concatenation(self.current_value, suffix),
+            Effect::Append(suffix) => self.values.append(self.current_value, suffix),
         })
     }
 
@@ -273,14 +296,8 @@ impl<'a> Search<'a> {
     /// Tries to linearize `call` next. Succeeds if the call still remains, matches the current value, and leads to a
     /// new state that isn't a dead end. On failure, the search is left unchanged.
     fn try_linearize(&mut self, call: usize, choice: Option<Candidate>) -> bool {
-        let value_count = self.values.len();
-        let succeeded = !self.is_linearized(call)
-            && self.value_after(call).is_some_and(|new_value| self.try_step(call, new_value, choice));
-        if !succeeded {
-            // Discard the value that a rejected append may have interned.
-            self.values.truncate(value_count);
-        }
-        succeeded
+        !self.is_linearized(call)
+            && self.value_after(call).is_some_and(|new_value| self.try_step(call, new_value, choice))
     }
 
     /// Linearizes `call`, which changes the value to `new_value`. Returns false and leaves the search unchanged if the
@@ -401,13 +418,11 @@ impl<'a> Search<'a> {
     /// Whether the calls that may precede `observer` can produce the `value` that it observes.
     fn can_produce_before(&self, value: usize, observer: usize) -> bool {
         // If only appends can come first, the current value must be a prefix of the observed one.
-        if self.counts.all_unknown_calls_are_appends() && !self.timeline.is_overwritten_before_end_of(observer) {
-            let [current_text, observed_text] = [self.current_value, value].map(|value| self.values.text(value));
-            if observed_text.is_none()
-                || !observed_text.unwrap_or_default().starts_with(current_text.unwrap_or_default())
-            {
-                return false;
-            }
+        if self.counts.all_unknown_calls_are_appends()
+            && !self.timeline.is_overwritten_before_end_of(observer)
+            && !self.values.is_prefix_of(self.current_value, value)
+        {
+            return false;
         }
 
         let has_remaining_call = |calls: &[usize]| {
@@ -416,6 +431,9 @@ impl<'a> Search<'a> {
         self.counts.can_be_produced_by_unknown(value) || self.counts.producers(value).any(has_remaining_call)
     }
 }
+
+/// An estimate of the memory that the search needs for each call, apart from the values and the visited states.
+const BYTES_PER_CALL: usize = 400;
 
 /// The index in `Search::linearized_bits` of the bitset for the calls that returned.
 const RETURNED_BITSET: usize = 0;

@@ -117,7 +117,7 @@ impl Precondition {
     }
 }
 
-/// Interns the values of one key, giving each distinct value a numeric ID.
+/// Interns the values that appear in one key's history, giving each distinct value a numeric ID.
 pub(crate) struct ValueTable {
     /// The text of each value, indexed by ID. Only [`ABSENT`](Self::ABSENT) has no text.
     texts: Vec<Option<Rc<str>>>,
@@ -164,17 +164,9 @@ impl ValueTable {
 
     /// Returns the ID of the value that results from appending `suffix` to `value`. An absent value is treated as
     /// empty.
-    pub(crate) fn intern_concatenation(&mut self, value: usize, suffix: usize) -> usize {
+    fn intern_concatenation(&mut self, value: usize, suffix: usize) -> usize {
         let text = [value, suffix].map(|part| self.text(part).unwrap_or_default()).concat();
         self.intern(Some(&text))
-    }
-
-    /// Removes all but the first `len` values. The search must no longer refer to the removed IDs.
-    pub(crate) fn truncate(&mut self, len: usize) {
-        for text in self.texts.drain(len..).flatten() {
-            self.text_bytes -= text.len();
-            self.ids.remove(&text);
-        }
     }
 
     /// An estimate of the memory that the table uses.

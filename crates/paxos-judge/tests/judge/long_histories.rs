@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use paxos_judge::{Call, End, Verdict, judge};
+use paxos_judge::{Call, End, Verdict, judge, judge_within};
 
 use crate::{append, call, cas, get, ok, put};
 
@@ -63,4 +63,36 @@ fn long_histories_are_checked_quickly() {
     // Reset the value every 100 calls, so that it stays short.
     let appends = sequential_calls(CALL_COUNT / 20, |index| if index % 100 == 0 { put("") } else { append("a") });
     assert!(is_linearizable_within_time_limit("appends", &appends));
+}
+
+/// The intermediate values of this history add up to more than a gigabyte, so the checker must not store them.
+#[test]
+fn appends_need_only_linear_memory() {
+    const CALL_COUNT: u64 = 20_000;
+    const MAX_BYTES: usize = 1_000 * CALL_COUNT as usize;
+    let suffix = |index: u64| format!("a{index},");
+    let appends = sequential_calls(CALL_COUNT, |index| append(&suffix(index)));
+    let with_final_read = |result: &str| {
+        let read = ok(CALL_COUNT, 10 * CALL_COUNT, 10 * CALL_COUNT + 5, get(Some(result)));
+        judge_within(&[appends.clone(), vec![read]].concat(), MAX_BYTES).unwrap()
+    };
+    let value: String = (0..CALL_COUNT).map(suffix).collect();
+
+    assert_eq!(judge_within(&appends, MAX_BYTES).unwrap(), Verdict::Linearizable { calls: 20_000, keys: 1 });
+    assert_eq!(with_final_read(&value), Verdict::Linearizable { calls: 20_001, keys: 1 });
+
+    let Verdict::NotLinearizable(explanation) = with_final_read(&value.replace("a19000,", "")) else {
+        panic!("an append was lost")
+    };
+    assert_eq!(explanation.misfit.client, CALL_COUNT);
+    assert!(explanation.value == Some(value));
+}
+
+#[test]
+fn a_history_that_is_too_long_is_not_blamed_on_overlap() {
+    let puts = sequential_calls(1_000, |index| put(&index.to_string()));
+    assert_eq!(
+        judge_within(&puts, 10_000).unwrap().to_string(),
+        "undecided: the checker reached its memory limit while searching for a valid order on key \"k\""
+    );
 }

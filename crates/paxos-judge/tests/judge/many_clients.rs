@@ -8,7 +8,7 @@ use crate::{
     random_histories::{HistoryConfig, Rng},
 };
 
-/// The memory limit for a search. It fits the values of a thousand appends but leaves little space for visited states.
+/// The memory limit for a search. It fits the values that the reads return but leaves little space for visited states.
 const MAX_SEARCH_BYTES: usize = 16_000_000;
 
 /// Asserts that the checker accepts a correct random history in which all writes are distinct, and rejects it once a
@@ -92,4 +92,4 @@ fn an_undecided_key_does_not_hide_a_violation_on_a_later_key() {
 }
 
 /// A memory limit that makes a hard search give up quickly.
-const TINY_MAX_SEARCH_BYTES: usize = 20_000;
+const TINY_MAX_SEARCH_BYTES: usize = 40_000;
