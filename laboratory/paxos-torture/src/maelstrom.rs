@@ -9,14 +9,14 @@
 use std::{
     collections::BTreeMap,
     hash::{BuildHasher, RandomState},
-    io::{self, BufRead as _},
+    io,
     path::Path,
     sync::{Arc, Mutex, MutexGuard},
     thread,
     time::Duration,
 };
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, anyhow, bail, ensure};
 use paxos_kv::{
     Ask, Batch, Command, Failure, Found, Operation, Outcome, Output, Query, Reply, Request, SessionId, Written,
 };
@@ -28,6 +28,7 @@ use paxos_node::{Carried, Clock, Identity, Local, Postbox, Store, StoreError, Wa
 use paxos_process::{NodeId, NodeSet, Process};
 use paxos_quorums::Quorums;
 use paxos_server::{Protocol, identity};
+use paxos_text::json_lines;
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use tokio::{
@@ -76,15 +77,18 @@ where
     ///
     /// # Errors
     ///
-    /// If the `init` message contains invalid names, the node's data can't be opened, or its disk fails.
+    /// If stdin can't be read, the `init` message contains invalid names, the node's data can't be opened, or its disk
+    /// fails.
     pub fn run(directory: &Path, is_new: bool, new_replica: impl FnOnce(NodeId, Quorums) -> P) -> anyhow::Result<()> {
         let (sender, lines) = mpsc::unbounded_channel();
         thread::spawn(move || {
-            // A read error is treated as the end of stdin.
-            for text in io::stdin().lock().lines().map_while(Result::ok) {
-                match serde_json::from_str(&text) {
-                    Ok(line) => _ = sender.send((line, text.len())),
-                    Err(error) => warn!(target: "paxos::maelstrom", %error, "ignoring an invalid message on stdin"),
+            for numbered_line in json_lines(io::stdin().lock()) {
+                match numbered_line.map(|(_, text)| (serde_json::from_slice(&text), text.len())) {
+                    Ok((Ok(line), byte_count)) => _ = sender.send(Ok((line, byte_count))),
+                    Ok((Err(error), _)) => {
+                        warn!(target: "paxos::maelstrom", %error, "ignoring an invalid message on stdin");
+                    }
+                    Err(error) => _ = sender.send(Err(anyhow!("cannot read stdin: {error}"))),
                 }
             }
         });
@@ -94,15 +98,15 @@ where
     }
 
     /// Waits for the `init` message, starts the replica and then handles the remaining lines. `lines` yields each line
-    /// from stdin together with its length in bytes.
+    /// from stdin together with its length in bytes, or the error that ended the input.
     async fn serve(
         directory: &Path,
         is_new: bool,
         new_replica: impl FnOnce(NodeId, Quorums) -> P,
-        mut lines: mpsc::UnboundedReceiver<(Line, usize)>,
+        mut lines: mpsc::UnboundedReceiver<anyhow::Result<(Line, usize)>>,
     ) -> anyhow::Result<()> {
         let (init_line, init) = loop {
-            let Some((line, _)) = lines.recv().await else { return Ok(()) };
+            let Some((line, _)) = lines.recv().await.transpose()? else { return Ok(()) };
             if line.body["type"] != "init" {
                 respond(&line, error_body(UNAVAILABLE, "the node hasn't received the init message yet"));
                 continue;
@@ -116,11 +120,13 @@ where
         let (node, mut replica_thread) = Self::start(init, directory, is_new, new_replica)?;
         respond(&init_line, json!({ "type": "init_ok" }));
 
+        let mut stdin_result = Ok(());
         let thread_result = loop {
             tokio::select! {
                 thread_result = &mut replica_thread => break thread_result,
                 line = lines.recv() => match line {
-                    Some((line, byte_count)) => node.handle_line(line, byte_count),
+                    Some(Ok((line, byte_count))) => node.handle_line(line, byte_count),
+                    Some(Err(error)) => stdin_result = Err(error),
                     None => {
                         node.postbox.stop();
                         break replica_thread.await;
@@ -128,7 +134,8 @@ where
                 }
             }
         };
-        thread_result.unwrap_or_else(|_| bail!("its replica panicked")).context("the node stopped")
+        thread_result.unwrap_or_else(|_| bail!("its replica panicked")).context("the node stopped")?;
+        stdin_result
     }
 
     /// Recovers the replica from disk and starts it on its own thread. The thread's result says why the replica
@@ -151,6 +158,10 @@ where
             .context("invalid init message: node_ids lists more than 64 nodes")?;
         let quorums =
             Quorums::majority(NodeSet::first(node_count)).context("invalid init message: node_ids is empty")?;
+
+        // A name such as `../x` would put the node's files outside the directory that the user specified.
+        let is_plain_name = Path::new(&own_name).file_name().is_some_and(|name| *name == *own_name);
+        ensure!(is_plain_name, "invalid init message: node_id can't be used as the name of a directory");
 
         let own_id = node_id_at(own_index);
         let seed = RandomState::new().hash_one(own_index);

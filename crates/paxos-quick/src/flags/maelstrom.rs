@@ -31,7 +31,8 @@ The node implements the protocol described in Maelstrom's documentation. This pr
 but they don't run Maelstrom itself.
 
 Use an empty directory for each test. If your test kills and restarts nodes, first create each node's data by hand as \
-shown above, with the test's node names, and then leave --new-cluster out of the script. Nodes log to stderr.
+shown above, with the test's node names, and then leave --new-cluster out of the script. Nodes log to stderr. A \
+line on stdin can be up to 16 MiB long.
 
 If a check fails with --drive, the nodes' data and logs and the client history are kept, and the last line of output \
 shows where. Ctrl-C stops injecting faults and moves on to checking the run. A second Ctrl-C exits immediately.
