@@ -2,7 +2,9 @@
 //! The fuzzer and its *targets* (the functions under test) are in `paxos-fuzz`.
 
 use std::{
-    fs, panic,
+    fs::{self, File},
+    io::Read as _,
+    panic,
     path::Path,
     process::ExitCode,
     sync::{
@@ -22,7 +24,7 @@ use paxos_quick::{
 };
 use serde_json::json;
 
-use crate::reporting::run_until_failure;
+use crate::{new_file::save_without_overwriting, reporting::run_until_failure};
 
 /// Lists the targets, replays one saved input, or fuzzes the selected targets until one fails.
 pub(crate) fn run(flags: &Fuzz) -> anyhow::Result<ExitCode> {
@@ -53,7 +55,15 @@ pub(crate) fn run(flags: &Fuzz) -> anyhow::Result<ExitCode> {
 
 /// Runs `target` once on the input in `file`, and prints whether it failed.
 fn replay_input(flags: &Fuzz, target: &Target, file: &Path) -> anyhow::Result<ExitCode> {
-    let input = fs::read(file).map_err(|error| invalid(format_args!("cannot read {}: {error}", file.display())))?;
+    let file_name = file.display();
+    let mut input = Vec::new();
+    let read_result = File::open(file).and_then(|file| file.take(MAX_INPUT_BYTES + 1).read_to_end(&mut input));
+    let length = read_result.map_err(|error| invalid(format_args!("cannot read {file_name}: {error}")))?;
+    if length as u64 > MAX_INPUT_BYTES {
+        let problem = format!("cannot test {file_name}: it is larger than {} MiB", MAX_INPUT_BYTES >> 20);
+        return Err(invalid(format_args!("{problem}\nhelp: pass an input that the fuzzer has saved")).into());
+    }
+
     let result = try_input(target, &input);
 
     let name = target.name;
@@ -62,6 +72,9 @@ fn replay_input(flags: &Fuzz, target: &Target, file: &Path) -> anyhow::Result<Ex
     tell(flags.json, &json!({"target": name, "held": result.is_ok(), "failure": failure}), format!("{name}: {text}"));
     Ok(ExitCode::from(u8::from(result.is_err())))
 }
+
+/// The size limit for `--input`. Generated inputs are far smaller.
+const MAX_INPUT_BYTES: u64 = 1 << 20;
 
 /// Fuzzes one target until it fails, the time is up or `stop` is set. Returns the exit code.
 fn fuzz_target(flags: &Fuzz, target: &Target, stop: &Arc<AtomicBool>) -> anyhow::Result<u8> {
@@ -93,8 +106,9 @@ fn fuzz_target(flags: &Fuzz, target: &Target, stop: &Arc<AtomicBool>) -> anyhow:
     let stopped_early = elapsed < time_limit;
     let seconds = elapsed.as_secs_f64();
     let rate = progress.per_second();
+    let held = if stopped_early { None } else { Some(true) };
     let fields = json!({
-        "target": name, "seed": flags.seed, "held": true, "stopped": stopped_early, "executions": executions,
+        "target": name, "seed": flags.seed, "held": held, "stopped": stopped_early, "executions": executions,
         "seconds": seconds, "executions_per_second": rate,
     });
 
@@ -110,11 +124,12 @@ const INPUTS_PER_BAR_UPDATE: u64 = 256;
 
 /// Saves the failing input, and prints the failure with a command that reproduces it.
 fn report_failure(flags: &Fuzz, target: &Target, Crash { input, message: failure }: &Crash) -> anyhow::Result<()> {
-    let file = flags.crashes.join(format!("crash-{}-{}", target.name, flags.seed));
+    let preferred = flags.crashes.join(format!("crash-{}-{}", target.name, flags.seed));
+    let file =
+        fs::create_dir_all(&flags.crashes).and_then(|()| save_without_overwriting(&preferred, input)).with_context(
+            || format!("cannot save the failing input \"{}\" to {}", input.escape_ascii(), preferred.display()),
+        )?;
     let path = file.display();
-    fs::create_dir_all(&flags.crashes)
-        .and_then(|()| fs::write(&file, input))
-        .with_context(|| format!("cannot save the failing input \"{}\" to {path}", input.escape_ascii()))?;
 
     let reproduce_command = format!("{} fuzz {} --input {}", called(), target.name, quoted(&path.to_string()));
     let fields = json!({
@@ -170,6 +185,11 @@ mod tests {
         );
         fs::write(&file, [1, 2, 3]).unwrap();
         assert_eq!(replay_input(&flags, &FAILING_TARGET, &file).unwrap(), ExitCode::SUCCESS);
+
+        // The file now contains something else, so the next failure must not replace it.
+        assert_eq!(fuzz_target(&flags, &FAILING_TARGET, &Arc::default()).unwrap(), 1);
+        assert_eq!(fs::read(&file).unwrap(), [1, 2, 3]);
+        assert_eq!(fs::read(crash_directory.join("crash-fails-5-2")).unwrap(), input);
     }
 
     #[test]

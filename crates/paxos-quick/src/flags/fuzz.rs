@@ -39,10 +39,10 @@ pub struct Fuzz {
     /// Seed for the random number generator
     #[arg(long, default_value_t = 1)]
     pub seed: u64,
-    /// Test only the input in this file
+    /// Test only the input in this file, which can be up to 1 MiB long
     #[arg(long, value_name = "FILE", requires = "target", conflicts_with_all = ["seconds", "seed"])]
     pub input: Option<PathBuf>,
-    /// Directory in which to save failing inputs
+    /// Directory in which to save failing inputs. Existing files are never overwritten
     #[arg(long = "out", alias = "crashes", value_name = "DIR", default_value = ".")]
     pub crashes: PathBuf,
     /// List all targets

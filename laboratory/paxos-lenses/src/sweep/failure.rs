@@ -18,13 +18,13 @@ use paxos_sim::timed::Violation;
 use paxos_sweep::{Combination, ExtraOutputs};
 
 use super::report::Broken;
-use crate::reporting::StatusLine;
+use crate::{new_file::save_without_overwriting, reporting::StatusLine};
 
 /// Shrinks the failing run of `original` (the service, features and faults that the seed selected), and saves its
 /// script and client history where they are useful. Returns the details for the sweep's report.
 ///
 /// If the file that the user asked for can't be written, the error goes into `save_result`. Any other file that can't
-/// be written only causes a warning.
+/// be written only causes a warning, and never replaces an existing file.
 pub(super) fn shrink_and_save(
     flags: &Sweep,
     original: &Combination,
@@ -62,10 +62,18 @@ pub(super) fn shrink_and_save(
 
     let default_file = || PathBuf::from(format!("{}-{}.script", original.protocol, original.seed));
     let file = flags.script.clone().unwrap_or_else(default_file);
-    let mut save = |path: &Path, bytes: &[u8]| {
-        let Err(error) = fs::write(path, bytes) else { return Some(path.display().to_string()) };
-        let message = format!("cannot write {}: {error}", path.display());
-        if flags.script.as_deref() == Some(path) {
+    let mut save = |path: &Path, bytes: &[u8], is_named_by_user: bool| {
+        let result = if is_named_by_user {
+            fs::write(path, bytes).map(|()| path.to_owned())
+        } else {
+            save_without_overwriting(path, bytes)
+        };
+        let message = match result {
+            Ok(saved_path) => return Some(saved_path.display().to_string()),
+            Err(error) => format!("cannot write {}: {error}", path.display()),
+        };
+
+        if is_named_by_user {
             *save_result = Err(anyhow!(message));
         } else {
             on_stderr(format_args!("warning: {message}\nhelp: choose another location with --save FILE"));
@@ -75,7 +83,7 @@ pub(super) fn shrink_and_save(
 
     let mut script_path = None;
     if let Some(text) = script_text {
-        script_path = save(&file, text.as_bytes());
+        script_path = save(&file, text.as_bytes(), flags.script.is_some());
         // Print the script too, unless it is too long to read in a terminal.
         if !flags.json && text.lines().count() <= MAX_PRINTED_LINES {
             say(text);
@@ -86,7 +94,7 @@ pub(super) fn shrink_and_save(
     // if the user asked for a file.
     if flags.script.is_some() && !outcome.steps.is_empty() {
         let text = format!("To reproduce the failure: {reproduce_command}\n{}\n", outcome.steps.join("\n"));
-        save(&file, text.as_bytes());
+        save(&file, text.as_bytes(), /* is_named_by_user */ true);
     }
 
     // Save the client history only if it shows the violation. Some violations are invisible to clients, for example if
@@ -95,7 +103,7 @@ pub(super) fn shrink_and_save(
     if let Ok(Verdict::NotLinearizable(_)) = simulated::check_history(&outcome.calls) {
         let mut bytes = Vec::new();
         write_history(&outcome.calls, &mut bytes)?;
-        history_path = save(&file.with_extension("history"), &bytes);
+        history_path = save(&file.with_extension("history"), &bytes, /* is_named_by_user */ false);
     }
 
     Ok(Broken {
