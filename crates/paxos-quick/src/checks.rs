@@ -25,7 +25,7 @@ pub fn counted(count: impl Display, noun: &str) -> String {
 enum Outcome {
     Passed,
     Failed,
-    /// The client history was too hard to check.
+    /// The run shows neither, for example because its client history was too hard to check.
     Undecided,
 }
 
@@ -43,6 +43,11 @@ impl Checks {
     pub fn add(&mut self, passed: bool, description: impl Into<String>) {
         let outcome = if passed { Outcome::Passed } else { Outcome::Failed };
         self.results.push((outcome, description.into()));
+    }
+
+    /// Records something that the run should have tested but didn't, which prevents it from passing.
+    pub fn add_untested(&mut self, description: impl Into<String>) {
+        self.results.push((Outcome::Undecided, description.into()));
     }
 
     /// Checks that a client history is linearizable and records the result. A malformed history counts as a failure.
@@ -64,7 +69,7 @@ impl Checks {
         self.results.push((outcome, format!("the client history is linearizable{details}")));
     }
 
-    /// Returns the exit code: 0 if all checks passed, 1 if any failed, or 3 if the history was too hard to check.
+    /// Returns the exit code: 0 if all checks passed, 1 if any failed, or otherwise 3.
     #[must_use]
     pub fn exit_code(&self) -> u8 {
         let any_failed = self.results.iter().any(|(outcome, _)| *outcome == Outcome::Failed);

@@ -13,7 +13,7 @@ use std::{
 
 use anyhow::{bail, ensure};
 use clap::Args;
-use paxos_judge::{LineError, MAX_LINE, TraceVerdict, Verdict, judge, judge_trace, read_history};
+use paxos_judge::{End, LineError, MAX_LINE, TraceVerdict, Verdict, judge, judge_trace, read_history};
 use paxos_text::{as_utf8, json_value};
 use serde_json::json;
 
@@ -38,8 +38,22 @@ impl Judge {
     pub(crate) fn run(self) -> anyhow::Result<ExitCode> {
         let file_name = self.file.display();
         let cannot_read = |error: io::Error| invalid(format_args!("cannot read {file_name}: {error}"));
-        let file = File::open(&self.file).and_then(|file| as_utf8(BufReader::new(file)));
-        let mut file = file.map_err(cannot_read)?;
+        let too_large = || {
+            invalid(format_args!(
+                "cannot check {file_name}: it is larger than {} GiB, and the check keeps its contents in memory\n\
+                 help: split a history by key or a trace by run, and check each part",
+                MAX_FILE_BYTES >> 30
+            ))
+        };
+
+        let file = File::open(&self.file).map_err(cannot_read)?;
+        if file.metadata().map_err(cannot_read)?.len() > MAX_FILE_BYTES {
+            return Err(too_large().into());
+        }
+
+        // The length of a pipe isn't known in advance, so also stop reading just after the limit.
+        let mut limited_file = file.take(MAX_FILE_BYTES + 1);
+        let mut file = as_utf8(BufReader::new(&mut limited_file)).map_err(cannot_read)?;
         let (head, format) = detect_format(&mut file).map_err(cannot_read)?;
 
         // If the file doesn't look like JSON, it may be a script.
@@ -65,6 +79,10 @@ impl Judge {
             }
         };
 
+        if limited_file.limit() == 0 {
+            return Err(too_large().into());
+        }
+
         let Outcome { verdict, explanation, exit_code } = outcome.map_err(|problem| {
             invalid(format_args!("{file_name} is not a valid {format_name} file: {problem}{help}"))
         })?;
@@ -72,6 +90,9 @@ impl Judge {
         Ok(ExitCode::from(exit_code))
     }
 }
+
+/// The size of the largest file that this command checks: 1 GiB, or several million operations.
+const MAX_FILE_BYTES: u64 = 1 << 30;
 
 /// The file formats that this command recognises.
 #[derive(Debug, PartialEq)]
@@ -136,6 +157,11 @@ fn check_history(parsed: Result<Vec<paxos_judge::Call>, LineError>) -> anyhow::R
     ensure!(!history.is_empty(), "it contains no operations");
 
     let verdict = judge(&history)?;
+    if !history.iter().any(|call| matches!(call.end, End::Returned(_))) {
+        let explanation = "undecided: no operation succeeded, so the history has no response to check".to_owned();
+        return Ok(Outcome { verdict: "undecided", explanation, exit_code: UNDECIDED });
+    }
+
     let (label, exit_code) = match verdict {
         Verdict::Linearizable { .. } => ("linearizable", 0),
         Verdict::NotLinearizable(_) => ("not linearizable", 1),

@@ -11,14 +11,14 @@ use clap::Args;
 use paxos_catalogue::StoreNode;
 use paxos_process::NodeSet;
 use paxos_server::logging::colours;
-use paxos_sim::{Diagram, Header, Invariant, Script, ScriptError, Scriptable, World, panics};
+use paxos_sim::{Diagram, Happening, Header, Invariant, Script, ScriptError, Scriptable, Watch, World, panics};
 use paxos_text::{MAX_TEXT, lines, read_file, without_comment};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::json;
 
 use crate::{
     Laboratory,
-    output::{called, invalid, on_stderr, quoted, say},
+    output::{UNDECIDED, called, invalid, on_stderr, quoted, say},
     worlds::{ProcessSpec, WorldTask, run_in_world},
 };
 
@@ -93,7 +93,12 @@ impl Run {
         invariants: &[Invariant],
     ) -> anyhow::Result<ExitCode> {
         self.replay_and_print(script, world.setting().quorums.members(), &|script, diagram| {
-            let (replayed, panic) = script.replay_until_panic(world.clone(), invariants, diagram)?;
+            let mut has_events = false;
+            let mut watch = |happening: Happening<'_, P>| {
+                has_events |= !matches!(happening, Happening::Synced(_) | Happening::TimerSet(..));
+                diagram.see(happening);
+            };
+            let (replayed, panic) = script.replay_until_panic(world.clone(), invariants, &mut watch)?;
             if panic.is_some() {
                 panics::hide_caught(); // each explanation replays the script, and may repeat the panic
             }
@@ -101,12 +106,19 @@ impl Run {
             let explain = |(invariant, _line): &(Invariant, usize)| script.explain(world.clone(), Some(*invariant));
             let explanations = replayed.violated.iter().map(explain).collect();
             let panic_explanation = if panic.is_some() { script.explain(world.clone(), None) } else { String::new() };
-            Ok(Replayed { text: replayed.text, violated: replayed.violated, explanations, panic, panic_explanation })
+            Ok(Replayed {
+                text: replayed.text,
+                violated: replayed.violated,
+                explanations,
+                panic,
+                panic_explanation,
+                has_events,
+            })
         })
     }
 
     /// Runs `replay` on the script, prints the outcome and returns the exit code, which is 1 if an invariant is
-    /// violated, a process panics or the run's result isn't the expected one.
+    /// violated, a process panics or the run's result isn't the expected one, and [`UNDECIDED`] if nothing happened.
     fn replay_and_print(
         &self,
         script: &Script,
@@ -115,7 +127,7 @@ impl Run {
     ) -> anyhow::Result<ExitCode> {
         if !script.has_commands() {
             let file_name = self.file.display();
-            let problem = format!("{file_name} has no commands\nhelp: add a line such as `request n1 propose a`");
+            let problem = format!("{file_name} has no commands\n{ADD_REQUEST_HELP}");
             return Err(invalid(problem).into());
         }
 
@@ -140,27 +152,32 @@ impl Run {
             }
         };
 
-        let has_held = replayed.violated.is_empty() && replayed.panic.is_none();
-        let exit_code = ExitCode::from(u8::from(!has_held));
+        let exit_code = replayed.exit_code();
         let diagram_text =
             if replayed.panic.is_some() { panics::abridge(diagram.text()) } else { diagram.text().to_owned() };
         if self.json {
             let as_json = |(invariant, line): &(Invariant, _)| json!({"invariant": invariant.name(), "line": line});
             let violated: Vec<_> = replayed.violated.iter().map(as_json).collect();
             let mut output = json!({"script": replayed.text, "diagram": diagram_text, "violated": violated});
+            if exit_code == UNDECIDED {
+                output["verdict"] = "undecided".into();
+            }
             if let Some(ScriptError { line, what }) = replayed.panic {
                 output["panic"] = json!({"message": what, "line": line});
             }
             say(output);
-            return Ok(exit_code);
+            return Ok(ExitCode::from(exit_code));
         }
 
         say(replayed.text);
         if !self.no_diagram {
             say(&diagram_text);
-            if has_held {
+            if exit_code == 0 {
                 say(HELD_MESSAGE);
             }
+        }
+        if exit_code == UNDECIDED {
+            on_stderr(format_args!("undecided: nothing happened, so there was nothing to check\n{ADD_REQUEST_HELP}"));
         }
         for ((invariant, line), explanation) in replayed.violated.iter().zip(&replayed.explanations) {
             on_stderr(format_args!("violated: {invariant}, starting at line {line}\n{}", invariant_note(*invariant)));
@@ -170,7 +187,7 @@ impl Run {
             on_stderr(format_args!("panicked at line {line}: {what}\n{PANIC_NOTE}"));
             print_explanation(&replayed.panic_explanation);
         }
-        Ok(exit_code)
+        Ok(ExitCode::from(exit_code))
     }
 }
 
@@ -184,6 +201,9 @@ fn print_explanation(explanation: &str) {
 /// The verdict for a script that violates no invariant. The output of `paxos run` can itself be replayed as a script,
 /// and the parser skips this line because it starts with `held:`.
 pub const HELD_MESSAGE: &str = "held: every invariant was satisfied after every command";
+
+/// The advice for a script in which nothing happens.
+const ADD_REQUEST_HELP: &str = "help: add a line such as `request n1 propose a`";
 
 /// Follows the message of a process that panicked, whose location is often in code that the user hasn't changed.
 pub const PANIC_NOTE: &str = "note: an assertion often detects a bug in other code, so look at what the last steps did";
@@ -219,6 +239,20 @@ struct Replayed {
     panic: Option<ScriptError>,
     /// The promise and vote that caused the panic, or an empty string.
     panic_explanation: String,
+    /// Whether any command had an effect. For example, `stabilize` has none in an idle cluster.
+    has_events: bool,
+}
+
+impl Replayed {
+    const fn exit_code(&self) -> u8 {
+        if self.panic.is_some() || !self.violated.is_empty() {
+            1
+        } else if self.has_events {
+            0
+        } else {
+            UNDECIDED
+        }
+    }
 }
 
 /// Returns whether a script describes a single node's disk rather than a cluster.

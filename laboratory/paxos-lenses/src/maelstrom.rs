@@ -89,7 +89,7 @@ fn run_seed(flags: &Maelstrom, seed: u64, stop: &AtomicBool) -> anyhow::Result<u
     let stopped_early = stop.load(Relaxed);
     let cluster::FaultCounts { kills, partitions, lost, duplicated } = results.faults;
     let fields = json!({
-        "seed": seed, "holds": exit_code == 0, "verdict": verdict, "calls": results.history.len(),
+        "seed": seed, "holds": exit_code == 0 && !stopped_early, "verdict": verdict, "calls": results.history.len(),
         "reads": read_count, "writes": write_count, "unknown": unknown_count,
         "kills": kills, "cuts": partitions, "lost": lost, "repeated": duplicated,
         "stopped": stopped_early, "kept": kept_directory.as_ref().map(|path| path.display().to_string()),
@@ -134,9 +134,7 @@ fn check_results(results: &drive::RunResults) -> anyhow::Result<(String, u8)> {
             (format!("linearizable: {} on {}", format_count(calls, "operation"), format_count(keys, "key")), 0)
         }
         Verdict::NotLinearizable(violation) => (violation.to_string(), 1),
-        Verdict::Undecided { key } => {
-            (format!("undecided: key {key:?} has too many concurrent operations to check"), UNDECIDED)
-        }
+        undecided @ Verdict::Undecided { .. } => (undecided.to_string(), UNDECIDED),
     };
     if results.errors.is_empty() {
         return Ok((verdict, exit_code));

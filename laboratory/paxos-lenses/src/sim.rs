@@ -17,12 +17,12 @@ use paxos_catalogue::{Decision, Graph, Make, Protocol, Visitor};
 use paxos_epaxos::Note;
 use paxos_messages::{multi, single};
 use paxos_models::{claims, simulated::epaxos_bounds};
-use paxos_mutants::Mutant;
+use paxos_mutants::{Exposure, Mutant};
 use paxos_process::{NodeId, NodeSet, Value};
 use paxos_quick::{
     checks::counted,
     flags::sim::{Basic, Epaxos, Kv, Log, Sim, SimCommand, SimOptions},
-    output::{UNDECIDED, say},
+    output::{UNDECIDED, called, invalid, say},
     progress,
     replay::{PANIC_NOTE, invariant_note},
 };
@@ -166,6 +166,21 @@ fn simulate_epaxos(flags: &Epaxos) -> anyhow::Result<ExitCode> {
     visit(protocol, mutant, &paxos_catalogue::Options::default(), simulation)
 }
 
+/// Rejects a mutant whose bug needs something that these runs never have, because they would pass regardless.
+fn check_can_expose(mutant: Mutant) -> anyhow::Result<()> {
+    let missing = match mutant.exposure() {
+        _ if mutant.changes_members() => "membership changes",
+        _ if mutant.violated_invariant() == Some(Invariant::FreshReads) => "reads",
+        Exposure::Leases(_) => "leases",
+        Exposure::Liveness(_) => "a check of progress",
+        Exposure::Search(..) | Exposure::StoredRun(..) | Exposure::Clients | Exposure::Disk => return Ok(()),
+    };
+
+    let help = format!("help: to see the tests that catch it, run `{} mutants {mutant}`", called());
+    let reason = format!("exposing its bug requires {missing}, which these runs don't have");
+    Err(invalid(format_args!("cannot use --mutant {mutant}: {reason}\n{help}")).into())
+}
+
 impl Visitor<String> for Simulation<'_, paxos_epaxos::Request<Note>> {
     type Output = anyhow::Result<ExitCode>;
 
@@ -189,6 +204,10 @@ impl Visitor<String> for Simulation<'_, multi::Request<String>> {
         self.run(new_process, progress::stop_on_interrupt()?.as_ref())
     }
 }
+
+/// The verdict if no node learned a value in any run.
+const NO_DECISION_VERDICT: &str = "undecided: no violation was found, but there was no decision to check\n\
+                                   help: simulate more seeds with --runs, or longer runs with --steps";
 
 /// Counts that are summed over all runs of a simulation.
 #[derive(Default)]
@@ -261,6 +280,10 @@ impl<Q: Value + Display + FromStr<Err: Display>> Simulation<'_, Q> {
     {
         let SimOptions { seed: first_seed, runs, nodes, json, ref trace, ref record, .. } = *self.options;
         let new_world = || World::new(Setting::new(self.quorums), |id| new_process(id, self.quorums));
+
+        if let Some(mutant) = self.mutant {
+            check_can_expose(mutant)?;
+        }
 
         reporting::check_writable(&[trace.as_deref(), record.as_deref(), self.options.save.as_deref()])?;
         let trace_file = trace.as_deref().map(ResultFile::create).transpose()?;
@@ -346,6 +369,7 @@ impl<Q: Value + Display + FromStr<Err: Display>> Simulation<'_, Q> {
             None if (*runs as u64) < requested_runs => {
                 ("stopped", UNDECIDED, format!("stopped after {runs} of {requested_runs} runs: no violation was found"))
             }
+            None if *decided_runs == 0 => ("undecided", UNDECIDED, NO_DECISION_VERDICT.to_owned()),
             None => ("held", 0, "held: every invariant was satisfied after every step".to_owned()),
         };
 

@@ -42,7 +42,7 @@ pub(crate) fn run(flags: &Sweep) -> anyhow::Result<ExitCode> {
     check_writable(&[flags.out.as_deref(), flags.script.as_deref()])?;
 
     let (sweep_first_seed, _) = flags.seeds;
-    let (first_seed, end_seed) = shard_range(flags.seeds, flags.shard);
+    let (first_seed, end_seed) = flags.shard_seeds();
     let started_at = Instant::now();
     let stop = progress::stop_on_interrupt()?;
     let files =
@@ -209,29 +209,3 @@ pub(crate) fn run_seeds(
 const MAX_SEEDS_AHEAD: u64 = 10_000;
 /// How often a worker that is too far ahead checks whether it can continue.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
-
-/// Returns the range of seeds for `shard`, which is given as (index, number of shards). Together, the shards contain
-/// each seed exactly once.
-fn shard_range((first, end): (u64, u64), shard: Option<(u64, u64)>) -> (u64, u64) {
-    let Some((index, shard_count)) = shard else { return (first, end) };
-    let shard_start =
-        |index: u64| first + (u128::from(end - first) * u128::from(index) / u128::from(shard_count)) as u64;
-    (shard_start(index), shard_start(index + 1))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn shards_cover_every_seed_exactly_once() {
-        for (end, shard_count) in [(10, 3), (10, 10), (3, 5), (u64::MAX, 7)] {
-            let ranges: Vec<_> =
-                (0..shard_count).map(|index| shard_range((1, end), Some((index, shard_count)))).collect();
-
-            let (starts, ends): (Vec<_>, Vec<_>) = ranges.iter().copied().unzip();
-            assert_eq!((starts[0], ends[ends.len() - 1]), (1, end));
-            assert!(starts[1..] == ends[..ends.len() - 1], "{ranges:?}");
-        }
-    }
-}

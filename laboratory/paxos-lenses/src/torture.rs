@@ -191,7 +191,11 @@ fn report_verdict(
     mut directory: OutputDirectory,
     selection: &Selection,
 ) -> anyhow::Result<ExitCode> {
-    let verdict = Verdict::new(facts, flags.memory.saturating_mul(1 << 20));
+    let mut verdict = Verdict::new(facts, flags.memory.saturating_mul(1 << 20));
+    if flags.faults.iter().any(Option::is_some) {
+        verdict.require_a_fault(facts);
+    }
+
     if flags.json {
         let mut fields = verdict.to_json(facts);
         fields["seed"] = selection.seed.into();

@@ -6,9 +6,9 @@ use std::process::ExitCode;
 use anyhow::{Context as _, bail};
 use paxos_judge::{Verdict, judge};
 use paxos_lab_log::PROTOCOL as LAB_PROTOCOL;
-use paxos_mutants::{Exposure, History, Mutant, WrongService, run_disk_commands, store_world};
+use paxos_mutants::{Exposure, History, Mutant, WrongService, run_disk_commands, split_disk_script, store_world};
 use paxos_quick::{
-    output::{on_stderr, say},
+    output::{UNDECIDED, on_stderr, say},
     replay::{PANIC_NOTE, Replay, Run, is_disk_script},
 };
 use paxos_server::args::usage;
@@ -68,6 +68,10 @@ fn replay_with_client_history(flags: &Run, script: &Script, mutant: Mutant) -> a
             on_stderr(format_args!("violated: linearizability\nnote: {explanation}"));
             Ok(ExitCode::from(1))
         }
+        undecided @ Verdict::Undecided { .. } if exit_code == ExitCode::SUCCESS => {
+            on_stderr(undecided);
+            Ok(ExitCode::from(UNDECIDED))
+        }
         Verdict::Linearizable { .. } | Verdict::Undecided { .. } => Ok(exit_code),
     }
 }
@@ -75,6 +79,10 @@ fn replay_with_client_history(flags: &Run, script: &Script, mutant: Mutant) -> a
 /// Replays a script for a single node and its disk. The exit code is 1 if the node forgets a promise or a vote.
 fn replay_disk_script(flags: &Run, text: &str) -> anyhow::Result<ExitCode> {
     let file_name = flags.file.display();
+    if split_disk_script(text).is_some_and(|(_, commands)| commands.is_empty()) {
+        return Ok(usage(format!("{file_name} has no commands\nhelp: add a line such as `prepare 1`")));
+    }
+
     let mutant = lines(text).find_map(|(_line_number, line)| {
         let mut words = line.split_whitespace();
         if words.next() != Some("mutant") {

@@ -13,9 +13,14 @@ const MAX_SEEDS: u64 = 500;
 
 /// Runs `paxos mutants`, which must succeed, and returns its output.
 fn run_mutants(arguments: &str) -> String {
+    run_mutants_expecting(0, arguments)
+}
+
+/// Runs `paxos mutants`, which must exit with `exit_code`, and returns its output.
+fn run_mutants_expecting(exit_code: i32, arguments: &str) -> String {
     let mut command = Command::new(env!("CARGO_BIN_EXE_paxos-play"));
     let output = command.arg("mutants").args(arguments.split(' ')).output().expect("the program starts");
-    assert!(output.status.success(), "mutants {arguments}: {output:?}");
+    assert_eq!(output.status.code(), Some(exit_code), "mutants {arguments}: {output:?}");
     String::from_utf8(output.stdout).expect("the output is text")
 }
 
@@ -108,8 +113,12 @@ fn json_results_keep_their_wording() {
         ("M7", "checker", "dies", "3 choices"),
         ("S1", "checker", "blind", "the invariants do not check the answers to clients"),
     ] {
-        let output = run_mutants(&format!("{name} --layer {layer} --json"));
+        let is_killed = outcome == "dies";
+        let exit_code = if is_killed { 0 } else { 3 };
+        let output = run_mutants_expecting(exit_code, &format!("{name} --layer {layer} --json"));
+
         let json: Value = serde_json::from_str(&output).expect("the output is JSON");
+        assert_eq!(json["killed"], is_killed, "{name} {layer}");
         assert_eq!(json["layers"][layer]["outcome"], outcome, "{name} {layer}");
         assert_eq!(json["layers"][layer]["by"], details, "{name} {layer}");
     }

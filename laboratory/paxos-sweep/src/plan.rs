@@ -79,7 +79,27 @@ impl Plan {
                 return Err(format!("cannot use --with {feature}: {problem}"));
             }
         }
+
+        let is_ruled_out = |feature: &&Feature| self.feature_override(**feature) == Some(false);
+        if let Some(feature) = self.features_needed_by_mutant().iter().find(is_ruled_out) {
+            let advice = if *feature == Feature::Members { "use --spare 2" } else { "add that feature to --with" };
+            return Err(format!(
+                "cannot use this --mutant: exposing its bug requires the feature `{feature}`, which these runs don't \
+                 have\nhelp: {advice}"
+            ));
+        }
         Ok(())
+    }
+
+    /// Returns the features without which the plan's mutant behaves like the correct code.
+    fn features_needed_by_mutant(&self) -> &'static [Feature] {
+        let Some(name) = self.mutant.as_deref() else { return &[] };
+        match name.parse::<SweepMutant>() {
+            Ok(SweepMutant::X1) => &[Feature::Leases, Feature::Members],
+            Ok(SweepMutant::X8 | SweepMutant::X9) => &[Feature::Unlike],
+            _ if name.parse().is_ok_and(Mutant::changes_members) => &[Feature::Members],
+            _ => &[],
+        }
     }
 
     /// Returns the reason why this plan can't have `feature`, if there is one.

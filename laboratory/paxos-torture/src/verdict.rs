@@ -133,7 +133,16 @@ impl Verdict {
         Self { checks }
     }
 
-    /// Returns the exit code: 0 if all checks passed, 1 if any failed, or 3 if the history was too hard to check.
+    /// Keeps the run from passing if no fault was injected. A fault can be skipped because the cluster isn't ready for
+    /// it, or because the run is interrupted.
+    pub fn require_a_fault(&mut self, facts: &Facts) {
+        let is_fault = |(counter_name, count): (&&str, &u64)| *count > 0 && !NON_FAULT_COUNTERS.contains(counter_name);
+        if !facts.observations.counts.iter().any(is_fault) {
+            self.checks.add_untested("the cluster tolerates the requested faults (undecided: none was injected)");
+        }
+    }
+
+    /// Returns the exit code: 0 if all checks passed, 1 if any failed, or otherwise 3.
     pub fn exit_code(&self) -> u8 {
         self.checks.exit_code()
     }
@@ -142,7 +151,7 @@ impl Verdict {
     pub fn lines(&self, facts: &Facts) -> Vec<String> {
         let meaning = match self.exit_code() {
             0 => "all checks passed",
-            UNDECIDED => "the client history was too hard to check",
+            UNDECIDED => "no check failed, but one was inconclusive",
             _ => "at least one check failed",
         };
         let mut lines = vec![format!("Verdict: {} ({meaning})", self.checks.verdict())];
@@ -225,6 +234,8 @@ fn measure_write_gaps(history: &[Call], fault_period: &Range<u64>) -> (Duration,
     (Duration::from_nanos(total_nanos), Duration::from_nanos(longest_nanos))
 }
 
+/// The counters that can be above zero in a run without faults.
+const NON_FAULT_COUNTERS: [&str; 3] = ["leaders", "snapshots received", "old copy left out"];
 /// How soon the cluster must acknowledge a write once all nodes are running. An election and a retry take a second, or
 /// longer on a busy machine.
 const MAX_RECOVERY_DELAY: Duration = Duration::from_secs(10);
@@ -250,12 +261,10 @@ mod tests {
         Call { client: 2, key: "k".into(), action, invoke: invoked_at, end: End::Returned(invoked_at + 1) }
     }
 
-    /// Applies `change` to the facts of a run that passes, and asserts that exactly the checks whose descriptions
-    /// contain `expected_failures` fail.
-    #[track_caller]
-    fn assert_failures_after(change: impl FnOnce(&mut Facts), expected_failures: &[&str]) {
+    /// Returns the facts of a run that passes.
+    fn passing_facts() -> Facts {
         let history = vec![append("1;", 1, End::Returned(2)), append("2;", 3, End::Returned(4)), get("1;2;", 10)];
-        let mut facts = Facts {
+        Facts {
             load_results: LoadResults { history, acknowledged_writes: 2, completed: 3, ..LoadResults::default() },
             direct_reads: DirectReads::default(),
             unreadable_keys: 0,
@@ -272,8 +281,14 @@ mod tests {
             replay_result: None,
             interrupted: false,
             elapsed: Duration::from_secs(1),
-        };
+        }
+    }
 
+    /// Applies `change` to the facts of a run that passes, and asserts that exactly the checks whose descriptions
+    /// contain `expected_failures` fail.
+    #[track_caller]
+    fn assert_failures_after(change: impl FnOnce(&mut Facts), expected_failures: &[&str]) {
+        let mut facts = passing_facts();
         change(&mut facts);
         let verdict = Verdict::new(&facts, 10 << 20);
 
@@ -312,6 +327,18 @@ mod tests {
         assert_failures_after(|facts| facts.load_results.history.insert(2, get("1;", 6)), &history_checks[..1]);
         // Two calls from the same client overlap, which makes the history invalid.
         assert_failures_after(|facts| facts.load_results.history.push(get("1;2;", 10)), &history_checks[..1]);
+    }
+
+    #[test]
+    fn a_run_whose_requested_faults_were_all_skipped_is_undecided() {
+        for (counter_name, expected_exit_code) in [("old copy left out", UNDECIDED), ("old copy", 0)] {
+            let mut facts = passing_facts();
+            facts.observations.counts.extend([("leaders", 1), ("resets", 0), (counter_name, 1)]);
+
+            let mut verdict = Verdict::new(&facts, 10 << 20);
+            verdict.require_a_fault(&facts);
+            assert_eq!(verdict.exit_code(), expected_exit_code, "{counter_name}");
+        }
     }
 
     #[test]

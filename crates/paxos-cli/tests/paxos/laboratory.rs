@@ -217,6 +217,12 @@ fn the_parts_of_a_sweep_can_be_merged() {
 
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
+fn no_command_passes_without_having_checked_something() {
+    run_transcript("nothing_checked");
+}
+
+#[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
 fn sweep_results_do_not_depend_on_the_thread_count() {
     run_transcript("threads");
 }

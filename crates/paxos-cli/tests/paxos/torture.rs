@@ -64,9 +64,14 @@ fn a_leader_restarted_from_an_old_copy_of_its_data_stops() {
     let directory = tempfile::tempdir().unwrap();
     assert!((1..=10).any(|seed| {
         let arguments = format!("--nodes 3 --seconds 3 --seed {seed} --json --faults copy --snapshots=false");
-        let report = run_json(&mut torture_command(directory.path(), &arguments));
-        assert_eq!(report["verdict"], "held");
-        report["counts"]["old copy"].is_u64() && report.to_string().contains("direct read")
+        let output = torture_command(directory.path(), &arguments).output().unwrap();
+        let report: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+
+        let was_injected = report["counts"]["old copy"].is_u64();
+        let (verdict, exit_code) = if was_injected { ("held", 0) } else { ("undecided", 3) };
+        assert_eq!(report["verdict"], verdict, "{report}");
+        assert_eq!(output.status.code(), Some(exit_code));
+        was_injected && report.to_string().contains("direct read")
     }));
 }
 

@@ -30,7 +30,8 @@ are known to catch it. A layer without a known seed tries the first few seeds an
 catches the bug. With --layer or --json, the searches run in full, which can take many minutes.
 
 Exit code: 0 every mutant was caught by all the layers that must catch it, and the correct protocols passed; 1 such a \
-layer missed a mutant or a correct protocol failed; 2 invalid arguments; 3 stopped before all tests had run.";
+layer missed a mutant or a correct protocol failed; 2 invalid arguments; 3 undecided: stopped before all tests had \
+run, or the selected layer didn't catch the selected mutant and isn't required to.";
 
 /// Check that the tests catch every mutant, a variant of Paxos with one deliberate bug
 #[derive(Args)]

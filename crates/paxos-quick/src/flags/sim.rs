@@ -45,13 +45,13 @@ Examples:
 const INVARIANT_EXIT_CODES_HELP: &str = "
 
 Exit code: 0 all invariants held in every run; 1 an invariant was violated or a node panicked; 2 invalid arguments; 3 \
-stopped before the last run; 4 the command could not finish.";
+undecided: stopped before the last run, or no run reached a decision; 4 the command could not finish.";
 
 /// The exit codes of the simulations that may check more than invariants.
 const CHECK_EXIT_CODES_HELP: &str = "
 
-Exit code: 0 all checks passed in every run; 1 a check failed; 2 invalid arguments; 3 stopped before the last run; 4 \
-the command could not finish.";
+Exit code: 0 all checks passed in every run; 1 a check failed; 2 invalid arguments; 3 undecided: stopped before the \
+last run, no run reached a decision, or a client history was too hard to check; 4 the command could not finish.";
 
 impl Sim {
     /// Checks that the flags are compatible.
@@ -168,7 +168,7 @@ pub struct Log {
     #[command(flatten)]
     pub options: SimOptions,
     /// Number of commands. Each is sent to one of the nodes, and only a leader accepts it
-    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(..=1_000_000))]
+    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     pub commands: u32,
     /// Maximum number of slots that a leader has in flight
     #[arg(long, default_value_t = 8, value_parser = clap::value_parser!(u64).range(1..=1 << 32))]
@@ -178,7 +178,7 @@ pub struct Log {
     pub mutant: Option<Mutant>,
     /// Write the client history to this file, in the paxos-history/1 format. A log on its own has no clients, so this
     /// option simulates a key-value store on top of the log, as `sim kv` does
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["commands", "window", "mutant", "steps", "record"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["commands", "window", "mutant", "steps", "record", "save"])]
     pub history: Option<PathBuf>,
 }
 
@@ -197,7 +197,7 @@ pub struct Epaxos {
     #[command(flatten)]
     pub options: SimOptions,
     /// Number of commands. The nodes take turns proposing them, and most of them conflict
-    #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u32).range(..=100_000))]
+    #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     pub commands: u32,
     /// Run a mutant (a variant with one deliberate bug) instead of the correct protocol: see `cargo paxos mutants`
     #[arg(long)]

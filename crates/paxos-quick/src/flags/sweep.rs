@@ -56,7 +56,8 @@ steps. It saves that run, and the last lines of output show how to reproduce it.
 shrinking with Ctrl-C, which saves the smallest run found so far.
 
 Exit code: 0 all checks passed in every run; 1 a check failed; 2 invalid arguments; 3 undecided: stopped before the \
-last run, all runs of the host ended early, or a client history was too hard to check; 4 the command could not finish.";
+last run, none of the --faults occurred, all runs of the host ended early, or a client history was too hard to check; \
+4 the command could not finish.";
 
 /// Simulate many seeds on all cores, injecting clock, network and disk faults
 #[derive(Args)]
@@ -125,12 +126,35 @@ impl Sweep {
         self.protocol.as_deref().or(self.mutant.map(Mutant::protocol))
     }
 
+    /// Returns the half-open range of seeds to run, which is only a part of `--seeds` if `--shard` is given.
+    #[must_use]
+    pub fn shard_seeds(&self) -> (u64, u64) {
+        shard_range(self.seeds, self.shard)
+    }
+
     /// Checks that the flags are compatible.
     pub(super) fn check(&self) -> Result<(), String> {
         let protocol = self.protocol().unwrap_or_default(); // empty if each seed picks its own
         let has_spare_nodes = self.spare.is_some_and(|spare| spare > 0);
 
         names::check_mutant_protocol(self.mutant, protocol)?;
+        if let Some(mutant) = self.mutant
+            && !protocol_choices().iter().any(|(name, _)| *name == protocol)
+        {
+            return Err(format!(
+                "cannot use --mutant {mutant}: a sweep can't simulate `{protocol}`\n\
+                 help: to see the tests that catch it, run `{} mutants {mutant}`",
+                args::called()
+            ));
+        }
+
+        let (first_seed, end_seed) = self.shard_seeds();
+        if first_seed == end_seed {
+            return Err("this shard has no seeds, because there are more shards than seeds\n\
+                        help: use fewer shards or more seeds"
+                .to_owned());
+        }
+
         if self.history.is_some() && !records_history(protocol) {
             return Err(format!(
                 "--history requires a protocol that records a client history\nhelp: use --protocol {}",
@@ -168,6 +192,15 @@ impl Sweep {
             _ => Ok(()),
         }
     }
+}
+
+/// Returns the range of seeds for `shard`, which is given as (index, number of shards). Together, the shards contain
+/// each seed exactly once.
+fn shard_range((first, end): (u64, u64), shard: Option<(u64, u64)>) -> (u64, u64) {
+    let Some((index, shard_count)) = shard else { return (first, end) };
+    let shard_start =
+        |index: u64| first + (u128::from(end - first) * u128::from(index) / u128::from(shard_count)) as u64;
+    (shard_start(index), shard_start(index + 1))
 }
 
 /// Returns the name and description of everything that `--protocol` accepts: protocols (except the leaderless logs),
@@ -291,7 +324,7 @@ All files must come from the same protocol, version and commit, because otherwis
 runs.
 
 Exit code: 0 all checks passed in every run; 1 a check failed; 2 invalid arguments, or the files do not belong \
-together; 3 undecided: seeds are missing; 4 the command could not finish.";
+together; 3 undecided: seeds are missing, or the whole sweep is undecided; 4 the command could not finish.";
 
 /// Merge the results of several sweeps and list any missing or duplicate seeds
 #[derive(Args)]
@@ -321,6 +354,18 @@ mod tests {
 
         assert_eq!("none".parse(), Ok(Faults(Vec::new(), Vec::new())));
         assert!(",".parse::<Faults>().is_err());
+    }
+
+    #[test]
+    fn shards_cover_every_seed_exactly_once() {
+        for (end, shard_count) in [(10, 3), (10, 10), (3, 5), (u64::MAX, 7)] {
+            let ranges: Vec<_> =
+                (0..shard_count).map(|index| shard_range((1, end), Some((index, shard_count)))).collect();
+
+            let (starts, ends): (Vec<_>, Vec<_>) = ranges.iter().copied().unzip();
+            assert_eq!((starts[0], ends[ends.len() - 1]), (1, end));
+            assert!(starts[1..] == ends[..ends.len() - 1], "{ranges:?}");
+        }
     }
 
     #[test]

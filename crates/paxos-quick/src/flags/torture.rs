@@ -202,7 +202,7 @@ const TORTURE_HELP: &str = "Examples:
   paxos torture --json | jq .counts
 
 Exit code: 0 all checks passed; 1 a check failed; 2 invalid arguments; 3 undecided: the client history was too hard to \
-check; 4 the command could not finish; 130 interrupted twice.";
+check, or none of the --faults was injected; 4 the command could not finish; 130 interrupted twice.";
 
 /// A kind of fault, with the name that the command line uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum)]

@@ -3,14 +3,17 @@
 
 use std::{collections::BTreeMap, fs, path::Path, process::ExitCode};
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use paxos_quick::{
     checks::counted,
-    flags::sweep::Merge,
+    flags::sweep::{Faults, Merge},
     output::{UNDECIDED, called, invalid, quoted, say},
     replay::invariant_note,
 };
-use paxos_sim::{Invariant, timed::Violation};
+use paxos_sim::{
+    Invariant,
+    timed::{Kind, Violation},
+};
 use paxos_text::{MAX_TEXT, json_value, read_file};
 use serde::{Deserialize, Serialize};
 
@@ -63,6 +66,14 @@ pub(super) struct Report {
     pub(super) broken: Option<Broken>,
 }
 
+/// A report as it is printed and saved. The verdict follows from the other fields, so it is never read back.
+#[derive(Serialize)]
+struct WithVerdict<'a> {
+    verdict: &'static str,
+    #[serde(flatten)]
+    report: &'a Report,
+}
+
 /// A failing seed and the information needed to reproduce its failure.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Broken {
@@ -86,12 +97,17 @@ pub(super) struct Broken {
 impl Report {
     pub(super) fn read(file: &Path) -> anyhow::Result<Self> {
         let text = read_file(file, MAX_TEXT).with_context(|| format!("cannot read {}", file.display()))?;
-        serde_json::from_slice(json_value(text.as_bytes()))
-            .with_context(|| format!("cannot read {} as a JSON results file from `sweep --out`", file.display()))
+        let context = || format!("cannot read {} as a JSON results file from `sweep --out`", file.display());
+        let report: Self = serde_json::from_slice(json_value(text.as_bytes())).with_context(context)?;
+
+        let has_valid_ranges = report.seeds.iter().chain([&report.wanted]).all(|(first, end)| first <= end);
+        let (first_seed, end_seed) = report.of;
+        ensure!(has_valid_ranges && first_seed < end_seed, "{}: a range of seeds is invalid", context());
+        Ok(report)
     }
 
     pub(super) fn write(&self, file: &Path) -> anyhow::Result<()> {
-        let text = serde_json::to_string_pretty(self)? + "\n";
+        let text = serde_json::to_string_pretty(&self.with_verdict())? + "\n";
         fs::write(file, text).with_context(|| format!("cannot write {}", file.display()))
     }
 
@@ -115,22 +131,64 @@ impl Report {
         self.counts.get(paxos_sweep::BEYOND_A_LIMIT) == Some(&self.run_count())
     }
 
-    /// Returns the exit code for `sweep` and `merge`: 1 for a violation, and [`UNDECIDED`] if the results are
-    /// inconclusive.
-    pub(super) fn exit_code(&self) -> ExitCode {
-        match self.broken {
-            Some(_) => ExitCode::from(1),
-            None if self.is_complete() && !self.has_unchecked_history() && !self.all_runs_ended_early() => {
-                ExitCode::SUCCESS
-            }
-            None => ExitCode::from(UNDECIDED),
+    /// Whether the user listed some kinds of fault, but none of them occurred in any run.
+    fn lacks_requested_faults(&self) -> bool {
+        let Some(Ok(Faults(mut kinds, aims))) = self.faults.as_deref().map(str::parse) else { return false };
+        // In a list of faults, `flipped` stands for any corruption of synced data.
+        if kinds.contains(&Kind::Flipped) {
+            kinds.extend([Kind::Misdirected, Kind::Truncated, Kind::CutShort]);
         }
+
+        let mut counters: Vec<&str> = kinds.iter().map(|kind| kind.name()).collect();
+        counters.extend(aims.iter().map(|aim| aim.name()));
+        let has_occurred = |counter: &&str| self.counts.get(*counter).is_some_and(|count| *count > 0);
+        !counters.is_empty() && !counters.iter().any(has_occurred)
+    }
+
+    /// Explains why finding no violation doesn't mean that the sweep has passed. Returns `None` if it does mean that.
+    fn why_undecided(&self) -> Option<String> {
+        if !self.is_complete() {
+            let (first, end) = self.wanted;
+            let runs = self.run_count();
+            let seeds = counted(end - first, "seed");
+            Some(format!("no violation was found, but the results cover only {runs} of {seeds}"))
+        } else if self.has_unchecked_history() {
+            Some("no violation was found, but some client histories were too hard to check".to_owned())
+        } else if self.all_runs_ended_early() {
+            Some(format!("every run ended early {EARLY_END_REASON}\nhelp: run more seeds"))
+        } else if self.lacks_requested_faults() {
+            let help = "help: run more seeds, or allow other faults. For example, a torn write requires a crash";
+            Some(format!("no violation was found, but none of the faults in --faults occurred\n{help}"))
+        } else {
+            None
+        }
+    }
+
+    /// Returns the verdict as a single word, and the exit code for `sweep` and `merge`.
+    fn verdict(&self) -> (&'static str, u8) {
+        if self.broken.is_some() {
+            ("violated", 1)
+        } else if self.why_undecided().is_some() {
+            ("undecided", UNDECIDED)
+        } else {
+            ("held", 0)
+        }
+    }
+
+    pub(super) fn exit_code(&self) -> ExitCode {
+        let (_, exit_code) = self.verdict();
+        ExitCode::from(exit_code)
+    }
+
+    fn with_verdict(&self) -> WithVerdict<'_> {
+        let (verdict, _) = self.verdict();
+        WithVerdict { verdict, report: self }
     }
 
     /// Prints the report, either as JSON or as a summary with the event counts and a verdict.
     pub(super) fn print(&self, json: bool) -> anyhow::Result<()> {
         if json {
-            say(serde_json::to_string(self)?);
+            say(serde_json::to_string(&self.with_verdict())?);
             return Ok(());
         }
 
@@ -170,28 +228,19 @@ impl Report {
 
     /// Prints whether the sweep failed, passed or was inconclusive. For a failure, also prints how to reproduce it.
     fn print_verdict(&self) {
-        let runs = self.run_count();
-        match &self.broken {
-            Some(failure) => print_failure(failure),
-            None if self.is_complete() && self.has_unchecked_history() => {
-                say("undecided: no violation was found, but some client histories were too hard to check");
-            }
-            None if self.is_complete() && self.all_runs_ended_early() => {
-                say(format_args!("undecided: every run ended early {EARLY_END_REASON}\nhelp: run more seeds"));
-            }
-            None if self.is_complete() => {
-                say("held: every invariant was satisfied after every step, and every cluster recovered");
-                if let Some(count @ 1..) = self.counts.get(paxos_sweep::BEYOND_A_LIMIT) {
-                    say(format_args!(
-                        "note: {count} of the {runs} runs skipped the final checks and ended early {EARLY_END_REASON}"
-                    ));
-                }
-            }
-            None => {
-                let (first, end) = self.wanted;
-                let seeds = counted(end - first, "seed");
-                say(format_args!("undecided: no violation was found, but the results cover only {runs} of {seeds}"));
-            }
+        if let Some(failure) = &self.broken {
+            return print_failure(failure);
+        }
+        if let Some(reason) = self.why_undecided() {
+            return say(format_args!("undecided: {reason}"));
+        }
+
+        say("held: every invariant was satisfied after every step, and every cluster recovered");
+        if let Some(count @ 1..) = self.counts.get(paxos_sweep::BEYOND_A_LIMIT) {
+            let runs = self.run_count();
+            say(format_args!(
+                "note: {count} of the {runs} runs skipped the final checks and ended early {EARLY_END_REASON}"
+            ));
         }
     }
 }
@@ -217,7 +266,7 @@ fn print_failure(failure: &Broken) {
     if violation.parse::<Invariant>().is_ok() {
         say(format_args!("to replay the saved script: {program} run {}", quoted(script_path)));
         // The script may be missing, because the shard may have run on another machine.
-        if let Ok(text) = fs::read_to_string(script_path) {
+        if let Ok(text) = read_file(script_path, MAX_TEXT) {
             print_play_hint(&text, script_path);
         }
     } else if violation.starts_with("Panicked") {

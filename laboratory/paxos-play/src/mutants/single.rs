@@ -18,7 +18,7 @@ use paxos_mutants::{
 };
 use paxos_quick::{
     flags::mutants::Mutants,
-    output::{called, grouped, say},
+    output::{UNDECIDED, called, grouped, say},
     progress::styled_bar,
 };
 use paxos_sim::Script;
@@ -76,10 +76,25 @@ pub(super) fn run(flags: &Mutants, mutant: Mutant) -> ExitCode {
         ));
     }
 
+    let (verdict, exit_code) = if !row.is_killed() {
+        ("missed", 1)
+    } else if row.outcomes.iter().any(|(_, outcome)| outcome.is_killed()) {
+        ("caught", 0)
+    } else {
+        ("undecided", UNDECIDED)
+    };
+
     if flags.json {
-        say(row.to_json());
+        let mut fields = row.to_json();
+        fields["verdict"] = verdict.into();
+        fields["killed"] = (exit_code == 0).into();
+        say(fields);
+    } else if exit_code == UNDECIDED {
+        say(format_args!(
+            "\nundecided: this layer didn't catch {mutant}, and isn't required to\nhelp: omit --layer to run them all"
+        ));
     }
-    if row.is_killed() { ExitCode::SUCCESS } else { ExitCode::from(1) }
+    ExitCode::from(exit_code)
 }
 
 /// Prints a layer's row of the table. A shortened search that finds nothing proves nothing, so it is "undecided".
