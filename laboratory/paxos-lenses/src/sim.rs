@@ -169,10 +169,10 @@ fn simulate_epaxos(flags: &Epaxos) -> anyhow::Result<ExitCode> {
 /// Rejects a mutant whose bug needs something that these runs never have, because they would pass regardless.
 fn check_can_expose(mutant: Mutant) -> anyhow::Result<()> {
     let missing = match mutant.exposure() {
-        _ if mutant.changes_members() => "membership changes",
-        _ if mutant.violated_invariant() == Some(Invariant::FreshReads) => "reads",
         Exposure::Leases(_) => "leases",
         Exposure::Liveness(_) => "a check of progress",
+        _ if mutant.changes_members() => "membership changes",
+        _ if mutant.violated_invariant() == Some(Invariant::FreshReads) => "reads",
         Exposure::Search(..) | Exposure::StoredRun(..) | Exposure::Clients | Exposure::Disk => return Ok(()),
     };
 
