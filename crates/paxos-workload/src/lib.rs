@@ -104,8 +104,8 @@ impl<M: StateMachine> Simulation<M> {
     /// - a command, query or response is too long, or cannot be encoded and decoded,
     /// - an [invariant](Self::invariant) does not hold.
     ///
-    /// It also panics if `seeds` is empty, or if a version is incompatible with the previous version's commands, queries
-    /// or responses.
+    /// It also panics if `seeds` is empty, or if a version is incompatible with the previous version's commands,
+    /// queries or responses.
     #[track_caller]
     pub fn run(&self, seeds: Range<u64>) {
         self.run_with_part::<()>(seeds);
