@@ -205,9 +205,9 @@ impl Visitor<String> for Simulation<'_, multi::Request<String>> {
     }
 }
 
-/// The verdict if no node learned a value in any run.
-const NO_DECISION_VERDICT: &str = "undecided: no violation was found, but there was no decision to check\n\
-                                   help: simulate more seeds with --runs, or longer runs with --steps";
+/// The verdict if `--steps` ended every run before it had really started.
+const TOO_SHORT_VERDICT: &str = "undecided: every run reached the limit on steps before a message was delivered\n\
+                                 help: raise --steps";
 
 /// Counts that are summed over all runs of a simulation.
 #[derive(Default)]
@@ -369,7 +369,10 @@ impl<Q: Value + Display + FromStr<Err: Display>> Simulation<'_, Q> {
             None if (*runs as u64) < requested_runs => {
                 ("stopped", UNDECIDED, format!("stopped after {runs} of {requested_runs} runs: no violation was found"))
             }
-            None if *decided_runs == 0 => ("undecided", UNDECIDED, NO_DECISION_VERDICT.to_owned()),
+            // A run needs no decision to count, because an invariant can be violated before any node learns a value.
+            None if *delivered == 0 && *steps >= runs * self.max_steps => {
+                ("undecided", UNDECIDED, TOO_SHORT_VERDICT.to_owned())
+            }
             None => ("held", 0, "held: every invariant was satisfied after every step".to_owned()),
         };
 

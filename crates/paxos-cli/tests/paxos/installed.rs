@@ -20,7 +20,7 @@ use crate::support::{Guard, run};
 #[test]
 fn laboratory_commands_work_without_cargo() {
     let installation = Installation::new();
-    installation.run_successfully("sim basic --seed 1 --record one.run");
+    installation.run_successfully("sim basic --seed 1 --steps 9 --record one.run");
     installation.run_successfully("trace one.run --format script -o one.script");
     installation.run_successfully("run one.script");
     installation.run_successfully("sweep basic --seeds 0..1 --out totals");

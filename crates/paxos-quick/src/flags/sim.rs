@@ -45,13 +45,15 @@ Examples:
 const INVARIANT_EXIT_CODES_HELP: &str = "
 
 Exit code: 0 all invariants held in every run; 1 an invariant was violated or a node panicked; 2 invalid arguments; 3 \
-undecided: stopped before the last run, or no run reached a decision; 4 the command could not finish.";
+undecided: stopped before the last run, or --steps was too low to deliver a message; 4 the command could not \
+finish.";
 
 /// The exit codes of the simulations that may check more than invariants.
 const CHECK_EXIT_CODES_HELP: &str = "
 
 Exit code: 0 all checks passed in every run; 1 a check failed; 2 invalid arguments; 3 undecided: stopped before the \
-last run, no run reached a decision, or a client history was too hard to check; 4 the command could not finish.";
+last run, --steps was too low to deliver a message, or a client history was too hard to check; 4 the command \
+could not finish.";
 
 impl Sim {
     /// Checks that the flags are compatible.

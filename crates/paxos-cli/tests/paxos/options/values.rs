@@ -55,7 +55,7 @@ fn set_up(directory: &Path) -> (Guard, String) {
 
     // Create a backup, a recorded run, the totals of a sweep, and a table of round-trip times.
     succeeds_with_retries(paxos(&format!("backup backup --to {address}")).current_dir(directory));
-    succeeds(paxos("sim basic --seed 1 --record run").current_dir(directory));
+    succeeds(paxos("sim basic --seed 1 --steps 9 --record run").current_dir(directory));
     succeeds(paxos("sweep basic --seeds 0..1 --out sweep").current_dir(directory));
     fs::write(directory.join("trips"), "a,b,1\na,c,1\nb,c,1\n").unwrap();
     (node, address)
