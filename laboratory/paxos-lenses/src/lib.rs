@@ -23,7 +23,6 @@ mod corrupt;
 mod fuzz;
 #[cfg(feature = "all-commands")]
 mod maelstrom;
-#[cfg(feature = "all-commands")]
 mod new_file;
 #[cfg_attr(not(feature = "all-commands"), expect(dead_code, reason = "`check` needs only some of the helpers"))]
 mod reporting;

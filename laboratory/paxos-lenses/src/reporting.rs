@@ -17,6 +17,8 @@ use paxos_quick::{
 };
 use paxos_sim::{Invariant, Script, Scriptable, World};
 
+use crate::new_file::save_without_overwriting;
+
 /// A terminal line that shows the progress of a search. It is hidden if `quiet` is set or stderr isn't a terminal.
 pub(crate) struct StatusLine {
     spinner: ProgressBar,
@@ -153,7 +155,7 @@ fn save_script(
     let saved_path = match file {
         Some(file) => fs::write(file, script).map(|()| file.to_owned()).map_err(add_path_to_error(file))?,
         None if json => return Ok(()),
-        None => match save_without_overwriting(default_name, script) {
+        None => match save_without_overwriting(Path::new(default_name), script.as_bytes()) {
             Ok(path) => path,
             Err(error) => {
                 let help = "choose another location with --save FILE";
@@ -167,23 +169,6 @@ fn save_script(
         print_hint(script, &saved_path.display().to_string());
     }
     Ok(())
-}
-
-/// Writes `text` to a file called `name` and returns its path. An existing file with different contents is never
-/// overwritten: the next free name is used instead, such as `M2-2.script`.
-fn save_without_overwriting(name: &str, text: &str) -> io::Result<PathBuf> {
-    let (stem, extension) = name.rsplit_once('.').unwrap_or((name, "script"));
-
-    let mut number = 1;
-    loop {
-        let path = if number == 1 { name.to_owned() } else { format!("{stem}-{number}.{extension}") };
-        match File::create_new(&path) {
-            Ok(mut file) => return file.write_all(text.as_bytes()).map(|()| path.into()),
-            Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
-            Err(_) if fs::read_to_string(&path).is_ok_and(|existing| existing == text) => return Ok(path.into()),
-            Err(_) => number += 1,
-        }
-    }
 }
 
 /// Prints the command that replays a saved script in the terminal.
@@ -216,22 +201,4 @@ const fn why_unplayable(_script: &str) -> Option<String> {
 /// Formats a duration in milliseconds if it is under a second, and in seconds otherwise.
 pub(crate) fn format_duration(seconds: f64) -> String {
     if seconds < 1.0 { format!("{:.0} ms", (seconds * 1e3).ceil()) } else { format!("{seconds:.1} s") }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn saving_never_overwrites_a_different_run() {
-        let directory = tempfile::tempdir().expect("a folder");
-        let name = directory.path().join("M2.script").display().to_string();
-
-        let paths =
-            ["one", "one", "two", "one", "two"].map(|text| save_without_overwriting(&name, text).expect("a file"));
-
-        let names =
-            paths.map(|file| file.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default());
-        assert_eq!(names, ["M2.script", "M2.script", "M2-2.script", "M2.script", "M2-2.script"]);
-    }
 }
