@@ -2,7 +2,8 @@
 
 use std::{error::Error, ffi::OsString, io::Write, path::PathBuf, process::ExitCode, sync::atomic::AtomicBool};
 
-use clap::Parser;
+use clap::{CommandFactory as _, Parser};
+use paxos_server::{lines::on_stderr, tools::command_line::parse_or_exit};
 
 use crate::{
     Backend, Contender, Effort, Experiment, Measured, Pulse, Results, changed_points, check_report_directory,
@@ -62,9 +63,9 @@ pub fn compare_as_asked(
     args: Vec<OsString>,
     out: &mut dyn Write,
 ) -> ExitCode {
-    let flags = Flags::parse_from(args);
+    let flags = parse_or_exit::<Flags>(Flags::command(), &args);
     let fail = |code, reason: &dyn std::fmt::Display| {
-        let _ = writeln!(std::io::stderr(), "error: {reason}");
+        on_stderr(format_args!("error: {reason}"));
         ExitCode::from(code)
     };
 
