@@ -62,7 +62,7 @@ pub struct Torture {
     #[arg(long = "record", alias = "trace", value_name = "DIR")]
     pub trace: Option<PathBuf>, // the directory for the recordings
     /// With --record, stop the faults early and check the run once the recordings exceed this many MiB. Replaying them
-    /// takes nine times as much memory
+    /// takes up to twice as much memory
     #[arg(long = "max-record", alias = "trace-most", default_value_t = 512, value_name = "MIB", requires = "trace", value_parser = clap::value_parser!(u64).range(1..=1 << 20))]
     pub trace_most: u64, // the recordings' size limit
     /// Keep the nodes' data and logs, the client history and the list of faults in this new or empty directory. Without
