@@ -26,6 +26,9 @@ use crate::{
 };
 
 /// Generate read and write load from many concurrent clients and measure the latency
+///
+/// The load never touches your keys. Its own keys start with `run-` and a number that is random for each run, and they
+/// stay in the store afterwards.
 #[derive(clap::Args)]
 #[command(after_help = include_str!("load.txt"))]
 pub(super) struct LoadCommand {
@@ -51,8 +54,7 @@ pub(super) struct LoadCommand {
     /// Percentage of operations that are reads
     #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u64).range(..=100))]
     reads: u64,
-    /// Write the client history to this file, in the paxos-history/1 format. Keys are then prefixed with `run-` and a
-    /// random number so that they start without values, and the history can be checked regardless of earlier writes
+    /// Write the client history to this file, in the paxos-history/1 format
     #[arg(long, value_name = "FILE")]
     history: Option<PathBuf>,
     #[command(flatten)]
@@ -64,11 +66,13 @@ impl LoadCommand {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         self.check_history_file().map_err(invalid)?;
 
+        // Fresh keys leave the user's data alone, and the linearizability checker assumes that keys start without values.
+        let key_prefix = format!("run-{:016x}-", RandomState::new().hash_one(process::id()));
         let plan = Plan {
             config: self.target.unbound_config()?,
             clients: self.clients,
             connections: self.connection_count(),
-            workload: Workload::generated(self.operation_mix()),
+            workload: Workload::generated(self.operation_mix(key_prefix.clone())),
             record_history: self.history.is_some(),
             history_start: (Instant::now(), 0), // a new history, with no earlier clients
         };
@@ -101,7 +105,7 @@ impl LoadCommand {
 
         let results = load.join()?;
         progress_bar.finish_and_clear();
-        self.print_results(&results);
+        self.print_results(&results, &key_prefix);
         if let Some(file) = &self.history {
             save_history(&results.history, file)?;
         }
@@ -124,16 +128,9 @@ impl LoadCommand {
     }
 
     /// Builds the workload's mix of operations from the flags.
-    fn operation_mix(&self) -> Mix {
+    fn operation_mix(&self, key_prefix: String) -> Mix {
         let Self { keys, reads, puts, .. } = *self;
         let write_kinds = if puts { &[Kind::Put] } else { ALL_WRITE_KINDS };
-
-        // The linearizability checker assumes that keys start without values, so a run with a history needs fresh keys.
-        let key_prefix = if self.history.is_some() {
-            format!("run-{:016x}-", RandomState::new().hash_one(process::id()))
-        } else {
-            String::new()
-        };
 
         Mix {
             key_prefix,
@@ -150,7 +147,7 @@ impl LoadCommand {
     }
 
     /// Prints the throughput, the latency percentiles and the failure counts, as JSON or as text.
-    fn print_results(&self, results: &LoadResults) {
+    fn print_results(&self, results: &LoadResults, key_prefix: &str) {
         // Latencies in milliseconds, or `None` if none were recorded.
         let latency_ms =
             |percent| (!results.latency.is_empty()).then(|| results.percentile(percent).as_secs_f64() * 1e3);
@@ -159,7 +156,7 @@ impl LoadCommand {
         if self.target.json() {
             return say(json!({
                 "clients": self.clients, "connections": self.connection_count(), "value_size": self.value_size,
-                "keys": self.keys, "reads_percent": self.reads, "puts": self.puts,
+                "keys": self.keys, "key_prefix": key_prefix, "reads_percent": self.reads, "puts": self.puts,
                 "seconds": results.elapsed.as_secs_f64(), "answered": results.completed,
                 "writes": results.acknowledged_writes, "not_done": results.failed, "unknown": results.unknown,
                 "operations_per_second": results.throughput(),
@@ -193,6 +190,7 @@ impl LoadCommand {
         let [median, p99, p999, max] =
             [median, p99, p999, max].map(|latency| latency.map_or("-".into(), |ms| format!("{ms:.2}")));
         say(format_args!("latency of all operations in ms: p50 {median}, p99 {p99}, p99.9 {p999}, max {max}"));
+        say(format_args!("the keys of this load start with {key_prefix}"));
 
         if let Some(last_error) = &results.last_error {
             say(format_args!("last error: {last_error}"));
