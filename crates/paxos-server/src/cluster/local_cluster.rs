@@ -39,6 +39,7 @@ use crate::{
     data::members_file::as_toml,
     data::members_file::{MEMBERS_FILE, MembersFile, update_members},
     options::args::{self, called},
+    os::lines::end_last_line,
 };
 
 /// A cluster whose nodes run on this machine and keep their files in one directory.
@@ -347,12 +348,17 @@ impl LocalCluster {
         }
     }
 
-    /// Returns the last entry in a node's log file, or a placeholder text if the log is empty or missing.
+    /// Returns the last entry in a node's log file, or a placeholder text if the log is empty, missing or cut off.
     fn read_last_log_entry(&self, id: NodeId) -> io::Result<String> {
         let bytes = match fs::read(self.log(id)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
             result => result?,
         };
+
+        // The node drops the lines that don't fit, so the last one in the file may be much older than its failure.
+        if bytes.last().is_some_and(|byte| *byte != b'\n') {
+            return Ok("its log ends in the middle of a line, as it does if the disk is full".into());
+        }
 
         // An error returned from `main` isn't formatted as JSON, so its advice is on separate lines.
         let text = String::from_utf8_lossy(&bytes);
@@ -411,8 +417,9 @@ impl Nodes for LocalCluster {
     fn prepare(&self, node: NodeId, command: &mut Command) -> anyhow::Result<()> {
         let path = self.log(node);
         // The file is private because, with RUST_LOG=trace, the log contains stored values.
-        let log = private_file().create(true).append(true).open(&path);
-        let log = log.with_context(|| format!("cannot write {}", path.display()))?;
+        let log = private_file().create(true).read(true).append(true).open(&path);
+        let mut log = log.with_context(|| format!("cannot write {}", path.display()))?;
+        let _ = end_last_line(&mut log); // the disk may still be full, and a node can run without its log
 
         command
             .args(["node", "--log-format", "json", "--stop-with-stdin", "--id", &node.0.to_string(), "--config"])

@@ -19,22 +19,36 @@ use crate::os::lines::on_stderr;
 pub struct Restarter {
     /// The supervisor of the cluster's processes.
     pub supervisor: Supervisor,
-    /// The nodes that have failed and haven't become ready since.
+    /// The nodes that have failed at least once.
     failed_nodes: BTreeMap<NodeId, FailedNode>,
     /// The nodes that have announced that they must stay down but haven't exited yet, with their error messages.
     permanent_failures: BTreeMap<NodeId, String>,
+    /// The same for the nodes that have announced any other failure.
+    announced_failures: BTreeMap<NodeId, String>,
 }
 
 /// The restart schedule and failure history of one node.
 struct FailedNode {
-    /// When to restart the node, or `None` if it has been restarted but isn't ready yet.
+    /// When to restart the node, or `None` if it has been restarted.
     restart_at: Option<Instant>,
+    /// When the restarted node became ready, if it has.
+    ready_at: Option<Instant>,
     /// How long to wait before restarting the node if it fails again.
     next_backoff: Duration,
     /// The error message from the latest failure.
     reason: String,
-    /// How many times in a row the node has failed with this message.
+    /// How many times in a row the node has failed with this message, without becoming ready in between.
     failure_count: u32,
+}
+
+impl FailedNode {
+    /// Whether the node had recovered before its process ended with `status`.
+    ///
+    /// Being ready isn't enough, because a node on a full disk fails only at its next write. If a signal has killed the
+    /// node, such as a user's `kill -9`, there is no reason to expect another failure.
+    fn had_recovered(&self, status: ExitStatus) -> bool {
+        self.ready_at.is_some_and(|ready_at| status.code().is_none() || ready_at.elapsed() >= RECOVERY_TIME)
+    }
 }
 
 /// An event reported by a [`Restarter`].
@@ -67,7 +81,7 @@ pub enum NodeEvent {
         status: ExitStatus,
         /// The node's error message, which is empty if a signal terminated the node.
         why: String,
-        /// How many times in a row the node has failed for this reason.
+        /// How many times in a row the node has failed for this reason, without becoming ready in between.
         times: u32,
     },
     /// The caller must [stop](Supervisor::stop) the cluster. See [`Event::Interrupted`].
@@ -94,7 +108,12 @@ impl Restarter {
         for node in supervisor.cluster.members.clone().into_keys() {
             supervisor.start(node)?;
         }
-        Ok(Self { supervisor, failed_nodes: BTreeMap::new(), permanent_failures: BTreeMap::new() })
+        Ok(Self {
+            supervisor,
+            failed_nodes: BTreeMap::new(),
+            permanent_failures: BTreeMap::new(),
+            announced_failures: BTreeMap::new(),
+        })
     }
 
     /// Waits for the next event. While waiting, restarts each failed node once its backoff has elapsed.
@@ -119,6 +138,9 @@ impl Restarter {
                     if let Some(message) = line["must_stay_down"].as_str() {
                         self.permanent_failures.insert(node, message.to_owned());
                     }
+                    if let Some(message) = line["failed"].as_str() {
+                        self.announced_failures.insert(node, message.to_owned());
+                    }
                     if let Some(message) = line["recording_error"].as_str() {
                         on_stderr(format_args!(
                             "warning: {message}\nnote: the node keeps running, but its recording ends here"
@@ -128,8 +150,9 @@ impl Restarter {
                 }
                 Some(Event::Ready { node, .. }) if self.supervisor.cluster.removed().contains(node) => {}
                 Some(Event::Ready { node, records, metrics }) => {
-                    // Reset the backoff, so that a later failure starts with the shortest delay.
-                    self.failed_nodes.remove(&node);
+                    if let Some(failed_node) = self.failed_nodes.get_mut(&node) {
+                        failed_node.ready_at = Some(Instant::now());
+                    }
                     return Ok(NodeEvent::Ready { node, records, metrics });
                 }
                 Some(Event::Ended { node, status }) => return self.handle_exit(node, status),
@@ -177,7 +200,8 @@ impl Restarter {
     /// Handles the exit of a node, and schedules a restart unless the node should stay down.
     fn handle_exit(&mut self, node: NodeId, status: ExitStatus) -> anyhow::Result<NodeEvent> {
         let permanent_failure = self.permanent_failures.remove(&node);
-        let last_message = || self.supervisor.cluster.last_words(node);
+        let announced_failure = self.announced_failures.remove(&node);
+        let last_message = || announced_failure.unwrap_or_else(|| self.supervisor.cluster.last_words(node));
         let reason = match status.code() {
             _ if self.supervisor.cluster.removed().contains(node) => return Ok(NodeEvent::Stopped(node)),
             _ if let Some(why) = permanent_failure => return Ok(NodeEvent::MustStayDown { node, why }),
@@ -192,13 +216,14 @@ impl Restarter {
         }
 
         // The backoff grows with every failure, but the count starts over if the reason changes.
-        let previous_failure = self.failed_nodes.remove(&node);
+        let previous_failure = self.failed_nodes.remove(&node).filter(|failure| !failure.had_recovered(status));
         let backoff = previous_failure.as_ref().map_or(INITIAL_BACKOFF, |failure| failure.next_backoff);
-        let same_failure = previous_failure.filter(|failure| failure.reason == reason);
+        let same_failure = previous_failure.filter(|failure| failure.ready_at.is_none() && failure.reason == reason);
         let failure_count = 1 + same_failure.map_or(0, |failure| failure.failure_count);
         let restart_at = Some(Instant::now() + backoff);
         let next_backoff = (2 * backoff).min(MAX_BACKOFF);
-        self.failed_nodes.insert(node, FailedNode { restart_at, next_backoff, reason: reason.clone(), failure_count });
+        let failure = FailedNode { restart_at, ready_at: None, next_backoff, reason: reason.clone(), failure_count };
+        self.failed_nodes.insert(node, failure);
 
         Ok(NodeEvent::Failed { node, status, why: reason, times: failure_count })
     }
@@ -212,3 +237,5 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(3600);
 const INITIAL_BACKOFF: Duration = Duration::from_millis(100);
 /// Each further failure doubles the delay, up to this limit.
 const MAX_BACKOFF: Duration = Duration::from_secs(5);
+/// How long a node must run after it is ready before its next failure gets the shortest delay again.
+const RECOVERY_TIME: Duration = Duration::from_secs(30);

@@ -5,7 +5,7 @@ use std::{
     collections::BTreeMap,
     fmt::Display,
     fs::File,
-    io::{BufRead as _, BufReader, Read as _, Seek as _, SeekFrom, Write as _},
+    io::{BufRead as _, BufReader, Read as _},
     path::Path,
     sync::Arc,
 };
@@ -21,6 +21,7 @@ use serde_json::Value;
 use tracing::error;
 
 use super::owner::Owner;
+use crate::os::lines::end_last_line;
 
 /// An observer that records a node's events and then forwards them to an inner observer.
 pub(crate) struct RecordingObserver<O> {
@@ -126,16 +127,7 @@ fn open_for_append(path: &Path) -> std::io::Result<File> {
     #[cfg(unix)]
     make_private(&file)?;
 
-    let length = file.seek(SeekFrom::End(0))?;
-    if length > 0 {
-        let mut last_byte = [0];
-        file.seek(SeekFrom::Start(length - 1))?;
-        file.read_exact(&mut last_byte)?;
-        if last_byte != *b"\n" {
-            file.write_all(b"\n")?;
-        }
-    }
-
+    end_last_line(&mut file)?;
     Ok(file)
 }
 
@@ -211,6 +203,8 @@ where
 
 #[cfg(test)]
 mod tests {
+    use std::io::Write as _;
+
     use std::fs;
 
     use super::*;

@@ -8,7 +8,8 @@
 
 use std::{
     fmt::Display,
-    io::{self, Write},
+    fs::File,
+    io::{self, Read as _, Seek as _, SeekFrom, Write},
     sync::{
         LazyLock, OnceLock,
         atomic::{AtomicBool, Ordering::Relaxed},
@@ -90,6 +91,19 @@ fn json_log_line(text: &str) -> Value {
 /// lost, so use this only for the status reports of a running program, and not for its result.
 pub fn on_stdout(line: impl Display) {
     STDOUT.print(format_args!("{line}\n"));
+}
+
+/// Appends a newline to `file` if a crash or a full disk has cut off its last line.
+pub(crate) fn end_last_line(file: &mut File) -> io::Result<()> {
+    let length = file.seek(SeekFrom::End(0))?;
+    if length == 0 {
+        return Ok(());
+    }
+
+    let mut last_byte = [0];
+    file.seek(SeekFrom::Start(length - 1))?;
+    file.read_exact(&mut last_byte)?;
+    if last_byte == *b"\n" { Ok(()) } else { file.write_all(b"\n") }
 }
 
 /// The writer that sends the log to stderr. A write never fails, and waits at most [`READER_TIMEOUT`] for a slow
@@ -193,8 +207,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 #[cfg(test)]
 mod tests {
-    use std::io::Read;
-
     use super::*;
 
     #[test]

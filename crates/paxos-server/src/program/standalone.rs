@@ -66,7 +66,7 @@ impl Flags {
                 ending::install_panic_hook(Box::new(move |message| {
                     record_panic_cause(message);
                     let message = disagreement_guard.handle_panic(message);
-                    report_if_permanent(&message, log_format);
+                    report_failure(&message, log_format);
                     message
                 }));
 
@@ -91,8 +91,9 @@ impl Flags {
                     NodeError::Panicked(message) => record_panic_cause(message),
                     _ => {}
                 }
-                report_if_permanent(&error.to_string(), log_format);
-                return Err(error.into());
+                let error = anyhow::Error::from(error);
+                report_failure(&format!("{error:#}"), log_format);
+                return Err(error);
             }
         }
         Ok(ExitCode::SUCCESS)
@@ -106,12 +107,13 @@ fn record_panic_cause(message: &str) {
     }
 }
 
-/// Tells a supervisor if the node must stay down. The log isn't enough for that: its disk may be full, and a custom
-/// program prints the node's error in its own format.
-fn report_if_permanent(message: &str, log_format: LogFormat) {
-    let cause = lines::cause();
-    if log_format == LogFormat::Json && cause.prevents_restart() {
-        lines::on_stdout(json!({ "must_stay_down": message, "cause": cause }));
+/// Tells a supervisor why the node has failed, and whether it must stay down. The log isn't enough for that: its disk
+/// may be full, and a custom program prints the node's error in its own format.
+fn report_failure(message: &str, log_format: LogFormat) {
+    if log_format == LogFormat::Json {
+        let cause = lines::cause();
+        let field = if cause.prevents_restart() { "must_stay_down" } else { "failed" };
+        lines::on_stdout(json!({ field: lines::shortened(message), "cause": cause }));
     }
 }
 

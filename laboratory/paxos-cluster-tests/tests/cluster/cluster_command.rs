@@ -3,7 +3,10 @@
 use std::fs;
 
 use crate::{
-    local::{Local, transcript::run_transcript_in},
+    local::{
+        Local,
+        transcript::{run_transcript, run_transcript_in},
+    },
     support::{Guard, paxos, processes_mentioning},
 };
 
@@ -86,4 +89,10 @@ fn a_node_reports_that_its_port_is_in_use_and_starts_once_it_is_free() {
     drop(port_blocker);
     let (_, death_count) = read_until("n2 is ready");
     assert_eq!(death_count, 0);
+}
+
+#[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
+fn a_node_on_a_full_disk_is_restarted_ever_more_slowly_and_its_reason_is_reported() {
+    run_transcript("full_disk");
 }
