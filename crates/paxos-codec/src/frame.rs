@@ -93,12 +93,21 @@ impl Frames {
     /// If the bytes aren't a frame, or if the frame is corrupt, too long or in another version of the format. The error
     /// is permanent: every later call returns it too.
     pub fn pull<'a>(&'a mut self, unread: &mut &[u8]) -> Result<Option<&'a [u8]>, FrameError> {
+        Ok(self.pull_mut(unread)?.map(|payload| &*payload))
+    }
+
+    /// Like [`pull`](Self::pull), but lets you change the payload, for example to decrypt it in place.
+    ///
+    /// # Errors
+    ///
+    /// In the same cases as [`pull`](Self::pull).
+    pub fn pull_mut<'a>(&'a mut self, unread: &mut &[u8]) -> Result<Option<&'a mut [u8]>, FrameError> {
         if let Some(error) = self.error {
             return Err(error);
         }
 
         match self.fill_frame(unread) {
-            Ok(is_complete) => Ok(is_complete.then(|| &self.buffer[FRAME_HEADER..])),
+            Ok(is_complete) => Ok(is_complete.then(|| &mut self.buffer[FRAME_HEADER..])),
             Err(error) => {
                 // Remember the error and free the buffer, which will never be used again.
                 *self = Self { error: Some(error), max_length: self.max_length, ..Self::new() };

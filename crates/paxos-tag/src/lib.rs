@@ -1,9 +1,10 @@
-//! Computes and verifies *authentication tags*, which prove that a frame (a unit of data on a connection) was sent by a
-//! holder of the key and hasn't been modified. This crate is internal and can change in any release.
+//! Encrypts *frames*, the units of data on a connection, and computes and verifies their *authentication tags*. A tag
+//! proves that a frame was sent by a holder of the key and hasn't been modified. This crate is internal and can change
+//! in any release.
 //!
-//! Tags are computed with AES-128-GCM-SIV (RFC 8452). The payload is passed as associated data and the plaintext is
-//! empty, so nothing is encrypted. The frame number serves as the nonce. `link/auth.rs` in `paxos-node` derives the
-//! keys and compares this construction with the alternatives.
+//! The cipher is AES-128-GCM-SIV (RFC 8452), with the frame number as the nonce. For a peer that runs an older version,
+//! the payload is passed as associated data instead, so it is authenticated but not encrypted. `link/auth.rs` in
+//! `paxos-node` derives the keys and compares this construction with the alternatives.
 //!
 //! This is a separate crate for performance reasons. The cipher library is generic, so its code is compiled as part of
 //! whichever crate calls it. `cargo paxos` builds `paxos-node` without optimisation, and a short frame would take 20
@@ -16,16 +17,18 @@
 //!
 //! ```
 //! let key = paxos_tag::TagKey::new([7; 16]);
-//! let tag = key.tag(0, b"a vote");
-//! assert!(key.is_valid(0, b"a vote", tag));
-//! assert!(!key.is_valid(1, b"a vote", tag), "a frame cannot be repeated");
+//! let mut frame = *b"a vote";
+//! let tag = key.encrypt(0, &mut frame);
+//! assert_ne!(&frame, b"a vote");
+//! assert!(!key.decrypt(1, &mut frame.clone(), tag), "a frame cannot be repeated");
+//! assert!(key.decrypt(0, &mut frame, tag) && &frame == b"a vote");
 //! ```
 
 #![no_std]
 
 use aes_gcm_siv::{AeadInOut, Aes128GcmSiv, KeyInit, Nonce};
 
-/// The key that authenticates the frames sent in one direction of one connection.
+/// The key that protects the frames sent in one direction of one connection.
 pub struct TagKey(Aes128GcmSiv);
 
 impl TagKey {
@@ -35,7 +38,25 @@ impl TagKey {
         Self(Aes128GcmSiv::new(&key.into()))
     }
 
-    /// Computes the authentication tag for the frame with this number and payload.
+    /// Encrypts the payload of the frame with this number in place, and returns its authentication tag.
+    ///
+    /// # Panics
+    ///
+    /// If `payload` is longer than 64 GiB.
+    #[must_use]
+    pub fn encrypt(&self, frame_number: u64, payload: &mut [u8]) -> [u8; 16] {
+        let tag = self.0.encrypt_inout_detached(&nonce(frame_number), &[], payload.into());
+        tag.expect("a frame is far shorter than 64 GiB").into()
+    }
+
+    /// Decrypts the payload of the frame with this number in place, and returns whether `tag` is correct. If it isn't,
+    /// the payload stays encrypted.
+    #[must_use]
+    pub fn decrypt(&self, frame_number: u64, payload: &mut [u8], tag: [u8; 16]) -> bool {
+        self.0.decrypt_inout_detached(&nonce(frame_number), &[], payload.into(), &tag.into()).is_ok()
+    }
+
+    /// Computes the authentication tag for a frame that isn't encrypted.
     ///
     /// # Panics
     ///
@@ -47,8 +68,7 @@ impl TagKey {
         tag.expect("a frame is far shorter than 64 GiB").into()
     }
 
-    /// Whether `tag` is the correct authentication tag for the frame with this number and payload. The comparison takes
-    /// constant time.
+    /// Whether `tag` is correct for a frame that isn't encrypted. The comparison takes constant time.
     #[must_use]
     pub fn is_valid(&self, frame_number: u64, payload: &[u8], tag: [u8; 16]) -> bool {
         // There is nothing to decrypt, so decryption only verifies the tag.

@@ -272,6 +272,21 @@ fn client_with_relays(cluster: &Cluster, attempt_timeout: Duration) -> (Client, 
 }
 
 #[tokio::test]
+async fn a_cluster_key_hides_the_values_from_the_network() {
+    let cluster = Cluster::start(Options::default());
+    let (client, relays) = client_with_relays(&cluster, Duration::from_secs(2));
+    for relay in relays.values() {
+        relay.hold_answers_with("a-secret-value");
+    }
+
+    client.put(bytes("password"), bytes("a-secret-value")).await.unwrap();
+    let response = client.get(bytes("password")).await;
+
+    assert!(!relays.values().any(Relay::has_held), "a relay has seen the value");
+    assert_eq!(response, Ok(Some(bytes("a-secret-value"))));
+}
+
+#[tokio::test]
 async fn a_client_replaces_an_unresponsive_connection() {
     let cluster = Cluster::start(Options::default());
     let (client, relays) = client_with_relays(&cluster, Duration::from_millis(200));

@@ -1,8 +1,8 @@
-//! Connection authentication. The handshake proves that both ends hold the cluster key, and every later frame carries
-//! an authentication tag. The two ends are the *caller*, which opened the connection, and the *node*, which accepted
-//! it.
+//! Connection authentication and encryption. The handshake proves that both ends hold the cluster key, and every later
+//! frame is encrypted and carries an authentication tag. The two ends are the *caller*, which opened the connection,
+//! and the *node*, which accepted it.
 //!
-//! Each end sends a nonce that contains 24 random bytes. The *transcript* is everything sent before the first proof:
+//! Each end sends a nonce that contains 16 random bytes. The *transcript* is everything sent before the first proof:
 //! the caller's entire `Hello` (version, cluster, caller, expected node, membership, protocol, nonce and fields), and
 //! the node's ID, nonce and fields. Both ends derive the same secret from the transcript and the cluster's [`Key`].
 //! They then derive all proofs and keys from that secret, using a different label for each:
@@ -11,8 +11,8 @@
 //! secret              = HMAC(key, transcript)
 //! proof of a side     = HMAC(secret, "paxos proof caller" or "paxos proof node")
 //! proof of admission  = HMAC(secret, "paxos admission node" │ 0, or 1 │ the reason for the rejection)
-//! key of a direction  = the first 16 bytes of HMAC(secret, "paxos gcm-siv caller" or "paxos gcm-siv node")
-//! tag of frame n      = AES-GCM-SIV(key of the direction, nonce n, no plaintext, the payload as associated data)
+//! key of a direction  = the first 16 bytes of HMAC(secret, "paxos encryption caller" or "paxos encryption node")
+//! frame n and its tag = AES-GCM-SIV(key of the direction, nonce n, the payload, no associated data)
 //! ```
 //!
 //! - Every connection has fresh nonces and therefore fresh keys, so data from an earlier connection can't be replayed.
@@ -23,7 +23,17 @@
 //! - If an attacker modifies the `Hello` or its reply in transit, the two ends have different transcripts and the
 //!   proofs are invalid.
 //!
-//! # Negotiating the tag algorithm
+//! The handshake and the lengths of the frames aren't hidden. There is no forward secrecy either: whoever obtains the
+//! cluster key can decrypt a connection that they have recorded from its start.
+//!
+//! # Negotiating the algorithm
+//!
+//! Older versions authenticate their frames without encrypting them. Versions up to 0.12.2 use these tags:
+//!
+//! ```text
+//! key of a direction  = the first 16 bytes of HMAC(secret, "paxos gcm-siv caller" or "paxos gcm-siv node")
+//! tag of frame n      = AES-GCM-SIV(key of the direction, nonce n, no plaintext, the payload as associated data)
+//! ```
 //!
 //! Versions up to commit 90241f6b support only HMAC-SHA256 tags:
 //!
@@ -32,10 +42,11 @@
 //! tag of frame n      = the first 16 bytes of HMAC(key of the direction, n as u64 LE │ payload)
 //! ```
 //!
-//! An end offers AES-GCM-SIV by starting its nonce with [`GCM_SIV_OFFER`], and the algorithm is used if both ends offer
-//! it. Because the nonces are part of the transcript, an attacker can't remove an offer. A field in the `Hello`
-//! wouldn't be enough, because anyone can make a client retry with version 7, which has no fields. TLS 1.3 marks its
-//! nonce for the same reason (RFC 8446, §4.1.3).
+//! An end offers AES-GCM-SIV tags by starting its nonce with [`GCM_SIV_OFFER`], and encryption by continuing with
+//! [`ENCRYPTION_OFFER`]. The connection uses the best algorithm that both ends offer. Because the nonces are part of
+//! the transcript, an attacker can't remove an offer. A field in the `Hello` wouldn't be enough, because anyone can
+//! make a client retry with version 7, which has no fields. TLS 1.3 marks its nonce for the same reason (RFC 8446,
+//! §4.1.3).
 //!
 //! The table shows the time to compute a tag, in µs, on an x86 CPU with AVX2. All the libraries are pure Rust.
 //!
@@ -70,10 +81,13 @@ pub(crate) type Proof = [u8; KEY_BYTES];
 /// Unpredictable bytes that are used for only one handshake.
 pub(crate) type Nonce = [u8; KEY_BYTES];
 
-/// Generates a fresh nonce that offers AES-GCM-SIV.
+/// Generates a fresh nonce that offers every algorithm.
 pub(crate) fn new_nonce() -> io::Result<Nonce> {
+    let offers = [*GCM_SIV_OFFER, *ENCRYPTION_OFFER];
+    let offers = offers.as_flattened();
+
     let mut nonce = random_bytes()?;
-    nonce[..GCM_SIV_OFFER.len()].copy_from_slice(GCM_SIV_OFFER);
+    nonce[..offers.len()].copy_from_slice(offers);
     Ok(nonce)
 }
 
@@ -139,17 +153,23 @@ impl Secret {
 
     /// Returns the authenticators for the outgoing and the incoming frames of `own_side`, in that order.
     ///
-    /// This end always offers AES-GCM-SIV, so the other end's nonce determines the algorithm.
+    /// This end always offers every algorithm, so the other end's nonce determines the algorithm.
     pub(crate) fn authenticators(&self, own_side: Side, remote_nonce: &Nonce) -> (Authenticator, Authenticator) {
         let authenticator_for_sender = |side: Side| {
             let derive_key =
                 |purpose| -> [u8; KEY_BYTES] { self.labelled_mac(purpose, side).finalize().into_bytes().into() };
-            let algorithm = if remote_nonce.starts_with(GCM_SIV_OFFER) {
-                let key = *derive_key("paxos gcm-siv").first_chunk().expect("a derived key is 32 bytes long");
-                TagAlgorithm::GcmSiv(Box::new(TagKey::new(key)))
-            } else {
-                let key = derive_key("paxos frames");
-                TagAlgorithm::Hmac(Box::new(Hmac::new_from_slice(&key).expect("HMAC takes a key of any length")))
+            let aes_key = |purpose| {
+                let key = *derive_key(purpose).first_chunk().expect("a derived key is 32 bytes long");
+                Box::new(TagKey::new(key))
+            };
+
+            let algorithm = match remote_nonce.strip_prefix(GCM_SIV_OFFER) {
+                Some(rest) if rest.starts_with(ENCRYPTION_OFFER) => Algorithm::Encryption(aes_key("paxos encryption")),
+                Some(_) => Algorithm::GcmSivTags(aes_key("paxos gcm-siv")),
+                None => {
+                    let key = derive_key("paxos frames");
+                    Algorithm::HmacTags(Box::new(Hmac::new_from_slice(&key).expect("HMAC takes a key of any length")))
+                }
             };
             Authenticator { algorithm: Some(algorithm), next_frame_number: 0 }
         };
@@ -172,40 +192,43 @@ impl Secret {
     }
 }
 
-/// Computes or verifies the authentication tags of the frames in one direction of a connection.
+/// Seals or opens the frames in one direction of a connection.
 pub(crate) struct Authenticator {
     /// `None` on a connection without a key, whose frames have no tags.
-    algorithm: Option<TagAlgorithm>,
+    algorithm: Option<Algorithm>,
     next_frame_number: u64,
 }
 
 impl Authenticator {
-    /// Returns an authenticator for a connection without a key. It neither adds nor checks tags.
+    /// Returns an authenticator for a connection without a key. It leaves the frames unchanged.
     pub(crate) const fn disabled() -> Self {
         Self { algorithm: None, next_frame_number: 0 }
     }
 
-    /// Appends the tag for the payload that runs from `payload_start` to the end of `frame`.
-    pub(crate) fn append_tag(&mut self, frame: &mut Vec<u8>, payload_start: usize) {
+    /// Encrypts the payload that runs from `payload_start` to the end of `frame`, and appends its tag.
+    pub(crate) fn seal(&mut self, frame: &mut Vec<u8>, payload_start: usize) {
         if let Some((algorithm, frame_number)) = self.next_frame() {
-            let tag = algorithm.tag(frame_number, &frame[payload_start..]);
+            let tag = algorithm.seal(frame_number, &mut frame[payload_start..]);
             frame.extend_from_slice(&tag);
         }
     }
 
-    /// Verifies a frame's tag and returns the payload without the tag.
-    pub(crate) fn verify<'a>(&mut self, payload: &'a [u8]) -> Result<&'a [u8], ReadError> {
+    /// Verifies a frame's tag and returns the decrypted payload without the tag.
+    pub(crate) fn open<'a>(&mut self, payload: &'a mut [u8]) -> Result<&'a [u8], ReadError> {
         let Some((algorithm, frame_number)) = self.next_frame() else {
             return Ok(payload);
         };
-        match payload.split_last_chunk() {
-            Some((payload, tag)) if algorithm.is_valid(frame_number, payload, *tag) => Ok(payload),
-            _ => Err(ReadError::Protocol("a frame has an invalid authentication tag".into())),
+
+        if let Some((payload, tag)) = payload.split_last_chunk_mut()
+            && algorithm.open(frame_number, payload, *tag)
+        {
+            return Ok(payload);
         }
+        Err(ReadError::Protocol("a frame has an invalid authentication tag".into()))
     }
 
     /// Counts a frame and returns the algorithm and the frame's number, or `None` if the connection has no key.
-    fn next_frame(&mut self) -> Option<(&TagAlgorithm, u64)> {
+    fn next_frame(&mut self) -> Option<(&Algorithm, u64)> {
         let algorithm = self.algorithm.as_ref()?;
         let frame_number = self.next_frame_number;
         self.next_frame_number += 1;
@@ -213,30 +236,34 @@ impl Authenticator {
     }
 }
 
-/// The algorithm for authentication tags, together with the key for one direction.
-enum TagAlgorithm {
-    GcmSiv(Box<TagKey>),
-    /// Used when the other end runs an older version.
-    Hmac(Box<Hmac<Sha256>>),
+/// The algorithm that protects frames, together with the key for one direction. The two that don't encrypt are used
+/// when the other end runs an older version.
+enum Algorithm {
+    Encryption(Box<TagKey>),
+    GcmSivTags(Box<TagKey>),
+    HmacTags(Box<Hmac<Sha256>>),
 }
 
-impl TagAlgorithm {
-    /// Computes a frame's tag. An HMAC is truncated to [`TAG_BYTES`].
-    fn tag(&self, frame_number: u64, payload: &[u8]) -> [u8; TAG_BYTES] {
+impl Algorithm {
+    /// Encrypts a frame's payload, if the algorithm does that, and returns its tag. An HMAC is truncated to
+    /// [`TAG_BYTES`].
+    fn seal(&self, frame_number: u64, payload: &mut [u8]) -> [u8; TAG_BYTES] {
         match self {
-            Self::GcmSiv(key) => key.tag(frame_number, payload),
-            Self::Hmac(key) => {
+            Self::Encryption(key) => key.encrypt(frame_number, payload),
+            Self::GcmSivTags(key) => key.tag(frame_number, payload),
+            Self::HmacTags(key) => {
                 let hmac = frame_hmac(key, frame_number, payload).finalize().into_bytes();
                 *hmac.first_chunk().expect("an HMAC is longer than a tag")
             }
         }
     }
 
-    /// Whether `tag` is correct for the given frame. The comparison takes constant time.
-    fn is_valid(&self, frame_number: u64, payload: &[u8], tag: [u8; TAG_BYTES]) -> bool {
+    /// Reverses [`seal`](Self::seal), and returns whether `tag` is correct. The comparison takes constant time.
+    fn open(&self, frame_number: u64, payload: &mut [u8], tag: [u8; TAG_BYTES]) -> bool {
         match self {
-            Self::GcmSiv(key) => key.is_valid(frame_number, payload, tag),
-            Self::Hmac(key) => frame_hmac(key, frame_number, payload).verify_truncated_left(&tag).is_ok(),
+            Self::Encryption(key) => key.decrypt(frame_number, payload, tag),
+            Self::GcmSivTags(key) => key.is_valid(frame_number, payload, tag),
+            Self::HmacTags(key) => frame_hmac(key, frame_number, payload).verify_truncated_left(&tag).is_ok(),
         }
     }
 }
@@ -250,6 +277,8 @@ pub(crate) const TAG_BYTES: usize = 16;
 /// The prefix of a nonce that offers AES-GCM-SIV. Older versions use fully random nonces, which start with this prefix
 /// by chance in one of 2⁶⁴ handshakes. Such a connection fails on its first frame, and the caller reconnects.
 pub(super) const GCM_SIV_OFFER: &[u8; 8] = b"GCM-SIV1";
+/// The next bytes of a nonce that also offers encryption. The same chance applies.
+pub(super) const ENCRYPTION_OFFER: &[u8; 8] = b"ENCRYPT1";
 
 #[cfg(test)]
 mod tests {
@@ -259,10 +288,14 @@ mod tests {
         Secret::new(&Key::from_bytes([key_byte; KEY_BYTES]), [hello.as_bytes(), b"node"])
     }
 
-    fn with_tag(authenticator: &mut Authenticator, payload: &[u8]) -> Vec<u8> {
+    fn sealed(authenticator: &mut Authenticator, payload: &[u8]) -> Vec<u8> {
         let mut frame = payload.to_vec();
-        authenticator.append_tag(&mut frame, 0);
+        authenticator.seal(&mut frame, 0);
         frame
+    }
+
+    fn open(authenticator: &mut Authenticator, frame: &[u8]) -> Result<Vec<u8>, ReadError> {
+        authenticator.open(&mut frame.to_vec()).map(<[u8]>::to_vec)
     }
 
     #[test]
@@ -278,9 +311,9 @@ mod tests {
         assert!(!shifted_boundary.is_valid_proof(Side::Caller, &proof));
     }
 
-    /// Returns a nonce from the current version and one from an older version, which select the two algorithms.
-    fn remote_nonces() -> [Nonce; 2] {
-        [new_nonce().unwrap(), [7; KEY_BYTES]]
+    /// Returns a nonce from the current version and two from older versions, which select the three algorithms.
+    fn remote_nonces() -> [Nonce; 3] {
+        [new_nonce().unwrap(), *b"GCM-SIV1 and 24 bytes of a nonce", [7; KEY_BYTES]]
     }
 
     #[test]
@@ -293,16 +326,16 @@ mod tests {
             };
             let (mut outgoing, _) = authenticators("hello", Side::Caller);
             let (mut node_outgoing, mut incoming) = authenticators("hello", Side::Node);
-            let first = with_tag(&mut outgoing, b"one");
-            let second = with_tag(&mut outgoing, b"two");
+            let first = sealed(&mut outgoing, b"one");
+            let second = sealed(&mut outgoing, b"two");
 
-            assert_eq!(incoming.verify(&first).unwrap(), b"one");
-            assert!(incoming.verify(&first).is_err(), "replayed");
+            assert_eq!(open(&mut incoming, &first).unwrap(), b"one");
+            assert!(open(&mut incoming, &first).is_err(), "replayed");
 
-            assert!(new_verifier("hello").verify(&second).is_err(), "the first was left out");
-            let reflected = with_tag(&mut node_outgoing, b"one");
-            assert!(new_verifier("hello").verify(&reflected).is_err(), "of the other direction");
-            assert!(new_verifier("another connection").verify(&first).is_err(), "of another connection");
+            assert!(open(&mut new_verifier("hello"), &second).is_err(), "the first was left out");
+            let reflected = sealed(&mut node_outgoing, b"one");
+            assert!(open(&mut new_verifier("hello"), &reflected).is_err(), "of the other direction");
+            assert!(open(&mut new_verifier("another connection"), &first).is_err(), "of another connection");
         }
     }
 
@@ -315,26 +348,39 @@ mod tests {
                 verifier
             };
             let (mut outgoing, _) = authenticators(Side::Caller);
-            let frame = with_tag(&mut outgoing, b"a vote");
+            let frame = sealed(&mut outgoing, b"a vote");
 
             for offset in 0..frame.len() {
                 let mut corrupted = frame.clone();
                 corrupted[offset] ^= 1;
-                assert!(new_verifier().verify(&corrupted).is_err(), "byte {offset}");
-                assert!(new_verifier().verify(&frame[..offset]).is_err(), "cut at {offset}");
+                assert!(open(&mut new_verifier(), &corrupted).is_err(), "byte {offset}");
+                assert!(open(&mut new_verifier(), &frame[..offset]).is_err(), "cut at {offset}");
             }
 
-            assert_eq!(new_verifier().verify(&frame).unwrap(), b"a vote");
+            assert_eq!(open(&mut new_verifier(), &frame).unwrap(), b"a vote");
         }
     }
 
-    /// Other versions expect these exact tags. They were computed with OpenSSL from the formulas in the module
+    /// Other versions expect these exact bytes. They were computed with OpenSSL from the formulas in the module
     /// documentation.
     #[test]
-    fn both_algorithms_produce_the_expected_tags() {
+    fn two_current_ends_produce_the_expected_ciphertext() {
+        let (mut outgoing, _) = secret(1, "hello").authenticators(Side::Caller, &new_nonce().unwrap());
+        let frames = [(); 2].map(|()| paxos_host::hex::to_hex(&sealed(&mut outgoing, b"a vote")));
+
+        assert_eq!(
+            frames,
+            ["25eb4d3437d6f71ced100d50097757acabdf932be4f4", "83a5fae5bc77a80d2c702f4dee014bb172eec2eba094"]
+        );
+    }
+
+    /// Older versions expect these exact tags. They were computed with OpenSSL from the formulas in the module
+    /// documentation.
+    #[test]
+    fn the_older_algorithms_produce_the_expected_tags() {
         let [gcm_siv_tags, hmac_tags] = [*b"GCM-SIV1 and 24 bytes of a nonce", [7; KEY_BYTES]].map(|remote_nonce| {
             let (mut outgoing, _) = secret(1, "hello").authenticators(Side::Caller, &remote_nonce);
-            [(); 2].map(|()| u128::from_be_bytes(*with_tag(&mut outgoing, b"a vote").last_chunk().unwrap()))
+            [(); 2].map(|()| u128::from_be_bytes(*sealed(&mut outgoing, b"a vote").last_chunk().unwrap()))
         });
 
         assert_eq!(gcm_siv_tags, [0x58f6ea540a04a91795814f555a1b5e23, 0x4c7b50faa299ce6b2f984b256f2f4cef]);

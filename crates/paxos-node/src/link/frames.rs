@@ -10,7 +10,7 @@
 //! ```text
 //! frame:   16-byte paxos-codec header │ payload
 //! payload: value │ value │ …                         without a key
-//!          value │ value │ … │ 16-byte tag           with a key; see auth.rs
+//!          value │ value │ … │ 16-byte tag           with a key, which encrypts the values; see auth.rs
 //! ```
 //!
 //! Values are batched into frames because a header, an authentication tag and a system call each cost more than a small
@@ -150,10 +150,10 @@ impl Outbound {
         })
     }
 
-    /// Completes the open frame, if any, by appending its authentication tag and filling in its header.
+    /// Completes the open frame, if any, by sealing its payload and filling in its header.
     fn finish_frame(&mut self) {
         if let Some(frame_start) = self.open_frame_start.take() {
-            self.authenticator.append_tag(&mut self.buffer, frame_start + FRAME_HEADER);
+            self.authenticator.seal(&mut self.buffer, frame_start + FRAME_HEADER);
             close_frame(&mut self.buffer[frame_start..]);
         }
     }
@@ -197,9 +197,9 @@ impl Inbound {
     /// must read more into [`read_buffer`](Self::read_buffer).
     pub(crate) fn next_payload(&mut self) -> Result<Option<&[u8]>, ReadError> {
         let mut unread = &self.buffer[self.unread.clone()];
-        let payload = self.frames.pull(&mut unread)?;
+        let payload = self.frames.pull_mut(&mut unread)?;
         self.unread.start = self.unread.end - unread.len();
-        payload.map(|payload| self.authenticator.verify(payload)).transpose()
+        payload.map(|payload| self.authenticator.open(payload)).transpose()
     }
 
     /// Decodes the next frame as a single value, if the frame has arrived.

@@ -1,7 +1,7 @@
-//! Tests that both ends negotiate the same algorithm for authentication tags, and that an attacker can't downgrade it.
+//! Tests that both ends negotiate the same algorithm for their frames, and that an attacker can't downgrade it.
 //!
-//! An end *offers* AES-GCM-SIV by starting its handshake nonce with [`GCM_SIV_OFFER`]. Unless both ends do, they use
-//! HMAC.
+//! An end *offers* AES-GCM-SIV tags by starting its handshake nonce with [`GCM_SIV_OFFER`], and encryption by
+//! continuing with [`ENCRYPTION_OFFER`]. If an end offers neither, they use HMAC.
 
 use tokio::{
     io::{DuplexStream, duplex},
@@ -11,11 +11,20 @@ use tokio::{
 use super::*;
 use crate::{
     Leases, Stats,
-    link::{Outbound, PeerVersions, SharedPasts, auth::GCM_SIV_OFFER},
+    link::{
+        Outbound, PeerVersions, SharedPasts,
+        auth::{ENCRYPTION_OFFER, GCM_SIV_OFFER},
+    },
 };
 
-/// A nonce from an older version, which doesn't offer AES-GCM-SIV.
-const LEGACY_NONCE: Nonce = [7; 32];
+/// Returns a nonce from each version that has its own algorithm, oldest first.
+fn nonces_of_all_versions() -> [Nonce; 3] {
+    [[7; 32], *b"GCM-SIV1 and 24 bytes of a nonce", new_nonce().unwrap()]
+}
+
+fn has_both_offers(nonce: &Nonce) -> bool {
+    nonce.starts_with(&[*GCM_SIV_OFFER, *ENCRYPTION_OFFER].concat())
+}
 
 /// Returns a client's handshake fields in version 8 (an empty list) and in version 7 (none). Anyone can force a client
 /// to fall back to version 7.
@@ -55,10 +64,10 @@ fn first_frame(authenticator: Authenticator) -> Vec<u8> {
 }
 
 #[tokio::test]
-async fn a_node_offers_gcm_siv_and_uses_the_algorithm_that_the_caller_supports() {
+async fn a_node_offers_encryption_and_uses_the_algorithm_that_the_caller_supports() {
     for (fields, caller_nonce) in fields_of_both_versions()
         .into_iter()
-        .flat_map(|fields| [(fields.clone(), LEGACY_NONCE), (fields, new_nonce().unwrap())])
+        .flat_map(|fields| nonces_of_all_versions().map(|nonce| (fields.clone(), nonce)))
     {
         let (mut caller, node) = channel_pair();
         let hello = Hello::new("ours", true, caller_nonce, Role::Client, fields.clone()).to_frame().unwrap();
@@ -68,7 +77,7 @@ async fn a_node_offers_gcm_siv_and_uses_the_algorithm_that_the_caller_supports()
             let challenge =
                 Challenge::decode(&caller.read_payload().await.unwrap(), fields.is_some()).unwrap().unwrap();
             let (node_nonce, _) = challenge.keyed.unwrap();
-            assert!(node_nonce.starts_with(GCM_SIV_OFFER));
+            assert!(has_both_offers(&node_nonce));
 
             let secret =
                 derive_secret(&test_key(), &hello[FRAME_HEADER..], NodeId(1), node_nonce, challenge.fields.as_ref());
@@ -83,14 +92,14 @@ async fn a_node_offers_gcm_siv_and_uses_the_algorithm_that_the_caller_supports()
 }
 
 #[test]
-fn a_caller_offers_gcm_siv_and_uses_the_algorithm_that_the_node_supports() {
+fn a_caller_offers_encryption_and_uses_the_algorithm_that_the_node_supports() {
     for (fields, node_nonce) in fields_of_both_versions()
         .into_iter()
-        .flat_map(|fields| [(fields.clone(), LEGACY_NONCE), (fields, new_nonce().unwrap())])
+        .flat_map(|fields| nonces_of_all_versions().map(|nonce| (fields.clone(), nonce)))
     {
         let caller = CallerHandshake::new("ours", Some(&test_key()), Role::Client, fields.clone()).unwrap();
         let hello = &caller.hello_frame()[FRAME_HEADER..];
-        assert!(Hello::decode(hello).unwrap().nonce.starts_with(GCM_SIV_OFFER));
+        assert!(has_both_offers(&Hello::decode(hello).unwrap().nonce));
 
         let secret = derive_secret(&test_key(), hello, NodeId(1), node_nonce, fields.as_ref());
         let keyed = Some((node_nonce, secret.proof(Side::Node)));
@@ -103,7 +112,10 @@ fn a_caller_offers_gcm_siv_and_uses_the_algorithm_that_the_node_supports() {
 
 #[tokio::test]
 async fn removing_an_offer_in_transit_breaks_the_handshake() {
-    for fields in fields_of_both_versions() {
+    let offer_starts = [0, GCM_SIV_OFFER.len()];
+    for (fields, offer_start) in
+        fields_of_both_versions().into_iter().flat_map(|fields| offer_starts.map(|start| (fields.clone(), start)))
+    {
         for (corrupt_caller_offer, corrupt_node_offer) in [(false, false), (true, false), (false, true), (true, true)] {
             let caller = CallerHandshake::new("ours", Some(&test_key()), Role::Client, fields.clone()).unwrap();
             let (mut attacker, node) = channel_pair();
@@ -111,12 +123,12 @@ async fn removing_an_offer_in_transit_breaks_the_handshake() {
             // The attacker relays the handshake, and removes an offer by flipping a bit in the nonce's prefix.
             let relay = async {
                 let mut hello = Hello::decode(&caller.hello_frame()[FRAME_HEADER..]).unwrap();
-                hello.nonce[0] ^= u8::from(corrupt_caller_offer);
+                hello.nonce[offer_start] ^= u8::from(corrupt_caller_offer);
                 attacker.write_frame(hello.to_frame()).await.unwrap();
 
                 let mut challenge = caller.decode_reply(&attacker.read_payload().await.unwrap()).unwrap().unwrap();
                 let (nonce, node_proof) = challenge.keyed.as_mut().unwrap();
-                nonce[0] ^= u8::from(corrupt_node_offer);
+                nonce[offer_start] ^= u8::from(corrupt_node_offer);
 
                 // If the caller refuses to send a proof, the attacker tries sending the node's own proof back.
                 let reflected_proof = to_frame(node_proof).unwrap();
@@ -130,7 +142,7 @@ async fn removing_an_offer_in_transit_breaks_the_handshake() {
             assert_eq!(
                 [caller_result.is_ok(), node_result.is_ok()],
                 [is_unchanged; 2],
-                "{fields:?}, {corrupt_caller_offer}, {corrupt_node_offer}"
+                "{fields:?}, {offer_start}, {corrupt_caller_offer}, {corrupt_node_offer}"
             );
         }
     }
