@@ -4,7 +4,6 @@
 mod nodes;
 
 use std::{
-    fs,
     net::SocketAddr,
     path::{Path, PathBuf},
     process::{Command, Stdio},
@@ -107,7 +106,7 @@ fn benchmark_program(program: &Path, is_etcd: bool, sync_delay_ms: Option<u16>) 
     let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
     let addresses: Vec<_> = free_addresses(NodeSet::first(6))?.into_values().collect();
     let (client_addresses, peer_addresses) = addresses.split_at(3);
-    fs::write(directory.path().join("key"), "5a".repeat(32))?;
+    paxos_testbed::write_private(directory.path().join("key"), "5a".repeat(32));
 
     let scheme = if is_etcd { "http://" } else { "" };
     let members =

@@ -58,7 +58,7 @@ fn main() -> Result<()> {
 async fn measure(options: &Options) -> Result<()> {
     // Avoid the system's temporary directory, which may be in memory.
     let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
-    fs::write(directory.path().join("key"), "5a".repeat(32))?;
+    paxos_testbed::write_private(directory.path().join("key"), "5a".repeat(32));
     let addresses: Vec<_> = free_addresses(NodeSet::first(6))?.into_values().collect();
     let program =
         options.program.canonicalize().with_context(|| format!("cannot find {}", options.program.display()))?;

@@ -4,6 +4,8 @@
 
 use std::{fs, path::Path};
 
+use paxos_testbed::write_private;
+
 use crate::local::transcript::run_transcript;
 use crate::support::{paxos, run, succeeds};
 
@@ -85,7 +87,7 @@ fn a_file_gives_the_same_result_however_it_is_saved() {
             fs::write(&file, bytes).unwrap();
             // The configuration's key file is in an unusual form too, with a byte order mark, a tab and line endings
             // around its digits.
-            fs::write(directory.path().join("saved.key"), format!("\u{feff}\t{}\r\n\r\n", "5a".repeat(32))).unwrap();
+            write_private(directory.path().join("saved.key"), format!("\u{feff}\t{}\r\n\r\n", "5a".repeat(32)));
             _ = fs::remove_dir_all(directory.path().join("saved.data"));
 
             let (code, stdout, stderr) = run(&mut paxos(&arguments.replace("FILE", &file.display().to_string())));

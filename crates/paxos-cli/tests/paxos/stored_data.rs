@@ -4,7 +4,7 @@
 
 use std::{fs, path::Path};
 
-use paxos_testbed::reserve_address;
+use paxos_testbed::{reserve_address, write_private};
 
 use crate::{
     local::{Local, transcript::run_transcript_in},
@@ -30,7 +30,8 @@ fn copy_cluster(source_directory: &Path, destination_directory: &Path) {
         if source.is_dir() {
             copy_cluster(&source, &destination);
         } else {
-            fs::write(&destination, fs::read(&source).unwrap()).unwrap();
+            // Nodes create private files, but git doesn't keep their mode.
+            write_private(&destination, fs::read(&source).unwrap());
         }
     }
 

@@ -1,8 +1,9 @@
-//! The cluster key, a shared secret that authenticates connections. A program is trusted if and only if it holds the
-//! key.
+//! The cluster key, a shared secret that authenticates and encrypts connections. A program is trusted if and only if it
+//! holds the key.
 //!
-//! A shared secret needs no certificate authority, clock or renewals, but it doesn't encrypt the traffic or distinguish
-//! clients from nodes. Certificates do both (see `tls.rs`).
+//! A shared secret needs no certificate authority, clock or renewals. However, it doesn't hide the handshake or
+//! distinguish clients from nodes, and it has no forward secrecy: anyone who obtains the key can decrypt the traffic
+//! that they recorded earlier. Certificates have none of these limits (see `tls.rs`).
 //!
 //! A [`Key`] can also carry certificates, so that a single value holds everything that a program needs to connect. For
 //! the same reason, a client's or tool's key can be *bound* to one cluster, so that it rejects the nodes of any other
@@ -25,6 +26,7 @@ use sha2::Sha256;
 
 use super::{
     ClientError, Fingerprint,
+    secret_file::check_private,
     tls::{Tls, is_tls_error},
 };
 
@@ -75,8 +77,8 @@ impl Key {
     ///
     /// # Errors
     ///
-    /// Fails if the file can't be read or contains anything else. The error includes the file's name but not its
-    /// contents.
+    /// Fails if the file can't be read or contains anything else. On Unix, it also fails for a regular file that users
+    /// other than its owner and its group can read or write. The error includes the file's name but not its contents.
     pub fn read(file: impl AsRef<Path>) -> Result<Self, KeyError> {
         let file = file.as_ref();
         // Limit the size in case the path accidentally points to a very large file.
@@ -90,11 +92,14 @@ impl Key {
             }
             text.parse().map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
         });
-        key.map_err(|error| KeyError::Unreadable(file.to_owned(), error))
+        let key = key.map_err(|error| KeyError::Unreadable(file.to_owned(), error))?;
+
+        check_private(file).map_err(KeyError::NotPrivate)?;
+        Ok(key)
     }
 
-    /// Formats the key as 64 hexadecimal digits, as [`Key::read`] expects. If you write them to a key file, make sure
-    /// that only the cluster can read the file. Returns an empty string if the key has no secret.
+    /// Formats the key as 64 hexadecimal digits, as [`Key::read`] expects. A file that you write them to must be
+    /// private, with a mode such as 600. Returns an empty string if the key has no secret.
     #[must_use]
     pub fn to_hex(&self) -> String {
         self.secret.map(|secret| to_hex(&secret)).unwrap_or_default()
@@ -223,6 +228,8 @@ pub enum KeyError {
     Unreadable(PathBuf, io::Error),
     /// The text is not 64 hexadecimal digits.
     Malformed,
+    /// Other users can read or write the file. The message includes the command that corrects its permissions.
+    NotPrivate(String),
 }
 
 impl fmt::Display for KeyError {
@@ -230,6 +237,7 @@ impl fmt::Display for KeyError {
         match self {
             Self::Unreadable(file, error) => write!(f, "cannot read the key file {}: {error}", file.display()),
             Self::Malformed => write!(f, "invalid key: expected {} hexadecimal digits", 2 * KEY_BYTES),
+            Self::NotPrivate(message) => f.write_str(message),
         }
     }
 }
@@ -252,7 +260,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("key");
         let key = Key::generate().unwrap();
-        fs::write(&file, format!("{}\n", key.to_hex())).unwrap();
+        paxos_testbed::write_private(&file, format!("{}\n", key.to_hex()));
 
         assert!(Key::read(&file).unwrap() == key);
         assert!(Key::generate().unwrap() != key);

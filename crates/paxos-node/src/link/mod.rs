@@ -12,7 +12,8 @@
 //!    the delay between connection attempts, and `ping` measures the round-trip time.
 //!
 //! `roster` tracks a node's peers and their addresses through membership changes. `fingerprint` lets a client identify
-//! the cluster that it has reached. `error` defines the error types for all of these modules.
+//! the cluster that it has reached. `secret_file` rejects key files that other users can access. `error` defines the
+//! error types for all of these modules.
 //!
 //! Nodes and clients close a connection that has gone silent, because TCP alone can take minutes to detect a failure.
 
@@ -32,6 +33,7 @@ mod outgoing;
 mod pasts;
 mod ping;
 mod roster;
+mod secret_file;
 mod stream;
 mod tls;
 mod versions;

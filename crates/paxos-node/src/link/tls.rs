@@ -95,8 +95,9 @@ struct Inner {
 
 /// The configuration in use, and what is needed to detect a renewal.
 struct LoadedFiles {
-    /// The contents of each file when it was last polled, or `None` if it couldn't be read.
-    contents: Vec<Option<Vec<u8>>>,
+    /// The contents of each file when it was last polled, or `None` if it couldn't be read. The permissions are
+    /// included so that a private key that was rejected for them is loaded again after `chmod`.
+    contents: Vec<Option<(Vec<u8>, fs::Permissions)>>,
     /// The configuration from the most recent files that were accepted.
     config: Arc<TlsConfig>,
     /// Set if `contents` was rejected, in which case `config` comes from older files.
@@ -158,9 +159,9 @@ impl Tls {
     ///
     /// # Errors
     ///
-    /// Fails if a file is missing or invalid, if a private key doesn't match its certificate, or if the `tls` feature
-    /// is disabled. The error kind is [`ResourceBusy`](io::ErrorKind::ResourceBusy) if another program may still be
-    /// writing the files.
+    /// Fails if a file is missing or invalid, if a private key doesn't match its certificate, if users other than a
+    /// private key's owner and group can access it, or if the `tls` feature is disabled. The error kind is
+    /// [`ResourceBusy`](io::ErrorKind::ResourceBusy) if another program may still be writing the files.
     pub fn check(&self) -> io::Result<()> {
         self.current_config().map(drop)
     }
@@ -193,8 +194,10 @@ impl Tls {
         let mut loaded = self.lock_loaded();
 
         // Reread only regular files, because a pipe can be read only once.
-        let can_reread = |file| fs::metadata(file).is_ok_and(|meta| meta.is_file() && meta.len() <= MAX_PEM_FILE_BYTES);
-        let read_contents = |file| if can_reread(file) { fs::read(file).ok() } else { None };
+        let read_contents = |file| {
+            let metadata = fs::metadata(file).ok().filter(|meta| meta.is_file() && meta.len() <= MAX_PEM_FILE_BYTES)?;
+            Some((fs::read(file).ok()?, metadata.permissions()))
+        };
         let contents = self.options().files().map(|(_, file)| read_contents(file)).collect();
 
         // Until the files have loaded once, there is no configuration to fall back on, so a failure is returned.
@@ -276,6 +279,11 @@ impl HttpTls {
         }));
         tls.0.names.mark_as_server();
         tls.check().map(|()| Self(tls))
+    }
+
+    /// Whether clients must present a certificate.
+    pub(crate) fn requires_certificate(&self) -> bool {
+        self.0.options().trusted_ca_file.is_some()
     }
 
     /// Registers `address`, in the form `HOST:PORT`, as an address at which clients reach the server. A renewed

@@ -22,6 +22,7 @@ use super::{
     problems::{KEY_TYPES_HELP, NOT_VERSION_3_MESSAGE, describe_error},
     tls_error,
 };
+use crate::link::secret_file::check_private;
 
 /// The certificate that one end of a connection presents, its private key, and the CAs that this end trusts.
 pub(super) struct Credentials {
@@ -99,10 +100,10 @@ fn read_certificates(file: &Path) -> io::Result<Vec<CertificateDer<'static>>> {
     }
 }
 
-/// Reads the first private key in a file. Encrypted keys are rejected.
-fn read_private_key(file: &Path) -> io::Result<PrivateKeyDer<'static>> {
-    let text = read_pem_text(file)?;
-    let file = file.display();
+/// Reads the first private key in a file. Encrypted keys are rejected, and so are files that other users can access.
+fn read_private_key(path: &Path) -> io::Result<PrivateKeyDer<'static>> {
+    let text = read_pem_text(path)?;
+    let file = path.display();
 
     // PKCS #8 marks an encrypted key in the `BEGIN` line, and the older formats do so in a `Proc-Type` header.
     if text.contains("BEGIN ENCRYPTED") || text.contains("4,ENCRYPTED") {
@@ -113,12 +114,15 @@ fn read_private_key(file: &Path) -> io::Result<PrivateKeyDer<'static>> {
     }
 
     // Discard the parser's error, because it can contain part of the key.
-    PrivateKeyDer::from_pem_slice(text.as_bytes()).map_err(|_| {
+    let key = PrivateKeyDer::from_pem_slice(text.as_bytes()).map_err(|_| {
         parse_error(
             &text,
             &format!("{file} contains no complete private key: expected PEM with PKCS #1, PKCS #8 or SEC 1"),
         )
-    })
+    })?;
+
+    check_private(path).map_err(tls_error)?;
+    Ok(key)
 }
 
 /// Reads a PEM file and normalises its text.

@@ -15,7 +15,7 @@ use std::{
 
 use paxos_node::free_addresses;
 use paxos_process::NodeSet;
-use paxos_testbed::{Guard, last_lines, poll};
+use paxos_testbed::{Guard, last_lines, poll, write_private};
 use tempfile::TempDir;
 
 use crate::support::paxos;
@@ -92,7 +92,7 @@ impl Site {
         };
         site.voters = (0..setup.founders).map(|_| site.new_machine()).collect();
 
-        fs::write(site.path("key"), "5e".repeat(32)).unwrap();
+        write_private(site.path("key"), "5e".repeat(32));
         let peers: String =
             site.machines.iter().map(|(id, machine)| format!("{id} = {:?}\n", machine.address)).collect();
         let config =

@@ -2,6 +2,7 @@
 
 use std::{fs, path::PathBuf, process::Command};
 
+use paxos_testbed::write_private;
 use tempfile::TempDir;
 
 /// A temporary directory of certificates. It starts with the certificate authority (CA) `ca` and the certificates
@@ -81,8 +82,9 @@ impl Authority {
         fs::read_to_string(self.path(file)).unwrap()
     }
 
+    /// Writes a file that is private, because it may be a key.
     pub(super) fn write(&self, file: &str, text: &str) {
-        fs::write(self.path(file), text).unwrap();
+        write_private(self.path(file), text);
     }
 }
 

@@ -199,6 +199,22 @@ fn a_client_checks_only_the_dates_and_the_usage() {
     }
 }
 
+#[cfg(unix)]
+#[needs("openssl")]
+#[test]
+fn a_renewed_key_is_adopted_once_it_is_private() {
+    use std::os::unix::fs::PermissionsExt as _;
+
+    let certs = Authority::new();
+    let tls = Tls::read(TlsOptions::new(certs.path("node.pem"), certs.path("node.key"), certs.path("ca.pem"))).unwrap();
+    certs.issue("node", "ca", NODE_EXTENSIONS, VALID_YEARS);
+
+    for (mode, is_rejected) in [(0o644, true), (0o600, false)] {
+        fs::set_permissions(certs.path("node.key"), fs::Permissions::from_mode(mode)).unwrap();
+        assert_eq!(tls.has_refused_renewal(), is_rejected, "{mode:o}");
+    }
+}
+
 #[needs("openssl")]
 #[test]
 fn a_future_certificate_is_adopted_once_it_becomes_valid() {

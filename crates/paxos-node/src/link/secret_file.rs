@@ -1,0 +1,49 @@
+//! The rule for files that hold a secret, which are the cluster key and TLS private keys: only the file's owner and its
+//! group may read or write them. The group is allowed because service managers and container platforms use it to give
+//! a service access to a file that root owns.
+
+use std::{fs, path::Path};
+
+/// Fails with a message for the user if other users can read or write `file`.
+pub(super) fn check_private(file: &Path) -> Result<(), String> {
+    let Some(mode) = regular_file_mode(file) else { return Ok(()) };
+    let access = if mode & READABLE_BY_OTHERS != 0 {
+        "read"
+    } else if mode & WRITABLE_BY_OTHERS != 0 {
+        "write"
+    } else {
+        return Ok(());
+    };
+
+    // The command must work in any directory, and also if `file` is a link such as /dev/stdin.
+    let target = fs::canonicalize(file).unwrap_or_else(|_| file.to_owned());
+    Err(format!(
+        "cannot use the key file {}, because every user can {access} it (mode {mode:03o})\nhelp: run `chmod o-rwx {}`",
+        file.display(),
+        shell_word(&target.to_string_lossy())
+    ))
+}
+
+/// Returns the permission bits of a regular file. Other files, such as pipes, don't store what is read from them.
+#[cfg(unix)]
+fn regular_file_mode(file: &Path) -> Option<u32> {
+    use std::os::unix::fs::MetadataExt as _;
+
+    let metadata = fs::metadata(file).ok()?;
+    metadata.is_file().then(|| metadata.mode() & 0o777)
+}
+
+/// Only Unix has permission bits.
+#[cfg(not(unix))]
+const fn regular_file_mode(_: &Path) -> Option<u32> {
+    None
+}
+
+/// Quotes `path` if a Unix shell requires it.
+fn shell_word(path: &str) -> String {
+    let is_plain = path.chars().all(|character| character.is_ascii_alphanumeric() || "/._-".contains(character));
+    if is_plain { path.to_owned() } else { format!("'{}'", path.replace('\'', r"'\''")) }
+}
+
+const READABLE_BY_OTHERS: u32 = 0o004;
+const WRITABLE_BY_OTHERS: u32 = 0o002;
