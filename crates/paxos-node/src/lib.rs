@@ -29,7 +29,7 @@
 //! - `clients` implements both ends of a client connection. The node's end passes requests to the process and returns
 //!   the responses.
 //! - `network` runs the connections on the process's thread.
-//! - `listen` accepts connections from peers and clients.
+//! - `listen` accepts connections from peers and clients. `security` decides whether a port is safe to open.
 //! - `link` implements the handshake and framing for all connections, and handles the messages for other nodes.
 //! - `leases` limits a leader's leases according to the settings of all nodes.
 //! - `store` is the on-disk log. It also provides a disk that injects failures. `seed` creates a data directory from
@@ -167,10 +167,12 @@
 //!
 //! # What it does not do
 //!
-//! - **No encryption without [`Tls`].** An attacker on the network between two nodes can then read all their traffic.
-//! - **No authentication without a key.** With a [`Key`], only programs that hold it can act as peers or clients, and
-//!   an attacker cannot modify, replay or inject messages. Without one, a node accepts any program that can reach its
-//!   port and knows the cluster's name, so run such a node only on a trusted network.
+//! - **No authentication or encryption without a key.** With a [`Key`], only programs that hold it can act as peers or
+//!   clients, and an attacker cannot read, modify, replay or inject messages. Without one, a node accepts any program
+//!   that can reach its port, so it listens only on a loopback address unless you set
+//!   [`Peers::allow_unauthenticated`].
+//! - **No forward secrecy without [`Tls`].** Anyone who obtains the key can decrypt the traffic that they recorded
+//!   earlier. The key also doesn't encrypt the handshake, or a connection to a program of version 0.12.2 or earlier.
 //! - **No separate permissions without [`Tls`].** All programs that hold the key are trusted equally, so a client could
 //!   impersonate a peer. To rotate the key, restart all nodes with the new one.
 //! - **No identity changes.** The initial members, their quorums and the protocol are part of each node's [`Identity`],
@@ -199,6 +201,8 @@ mod clients;
 mod network;
 
 mod listen;
+
+mod security;
 
 mod link;
 
@@ -239,6 +243,8 @@ pub use node::{Config, Handle, Node, NodeError, Peers};
 pub use paxos_process::QUIET;
 pub use paxos_wal::{WalError, create_directory, dangling_link, private_file, sync_directory};
 pub use ports::free_addresses;
+#[doc(hidden)]
+pub use security::PortSecurity;
 pub use seed::Seed;
 pub use stats::{Counts, Measured, PeerCounts, Stats};
 pub use store::{DiskFaults, Faulty, Identity, KnownNodes, OldCopy, Origin, Store, StoreError};

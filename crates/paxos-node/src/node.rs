@@ -44,8 +44,8 @@ pub struct Config<P: Process, A: Answers<P>> {
     /// Translates client requests into the process's requests, and its outputs into responses.
     pub answers: A,
     /// The cluster key. Only programs that hold it can connect as peers or clients. Without a key, the node accepts any
-    /// program that can reach its port and knows the cluster's name, and logs a warning unless it is listening on a
-    /// loopback address.
+    /// program that can reach its port, so `listen` must be a loopback address unless you set
+    /// [`Peers::allow_unauthenticated`].
     pub key: Option<Key>,
     /// The seed for randomising timer durations and reconnection delays.
     pub seed: u64,
@@ -63,6 +63,7 @@ pub struct Peers {
     /// The current peers, if the membership can change.
     roster: Option<Roster>,
     keeps_file_limit: bool,
+    allows_unauthenticated: bool,
 }
 
 impl Peers {
@@ -70,7 +71,14 @@ impl Peers {
     /// for the same peers in [`Config::peers`].
     #[must_use]
     pub const fn at(addresses: BTreeMap<NodeId, Address>) -> Self {
-        Self { addresses, known_nodes: None, leases: None, roster: None, keeps_file_limit: false }
+        Self {
+            addresses,
+            known_nodes: None,
+            leases: None,
+            roster: None,
+            keeps_file_limit: false,
+            allows_unauthenticated: false,
+        }
     }
 
     /// Creates options for a cluster whose membership can change. The peers come from `roster`, and [`Config::peers`]
@@ -102,6 +110,13 @@ impl Peers {
     pub fn keep_file_limit(self, keep: bool) -> Self {
         Self { keeps_file_limit: keep, ..self }
     }
+
+    /// Sets whether a node that doesn't authenticate its callers may listen on an address other than loopback. Allow
+    /// this only if you trust every program on the network, because any of them can then act as a peer or a client.
+    #[must_use]
+    pub fn allow_unauthenticated(self, allow: bool) -> Self {
+        Self { allows_unauthenticated: allow, ..self }
+    }
 }
 
 /// A running node.
@@ -132,7 +147,9 @@ where
     ///
     /// # Errors
     ///
-    /// If the node cannot listen, usually because the address is in use, or if a thread cannot be spawned.
+    /// If the node cannot listen, usually because the address is in use, or if a thread cannot be spawned. Fails with
+    /// [`InvalidInput`](io::ErrorKind::InvalidInput) if the address isn't loopback and the node has no
+    /// [key](Config::key) that authenticates its callers.
     pub fn start<D>(
         config: Config<P, A>,
         process: P,

@@ -1,11 +1,9 @@
 //! The service's flags, logging, routes and signal handling.
 
 // ANCHOR: service
+use axum::{Json, Router, extract::Path, extract::State, http::StatusCode, routing::get, routing::post};
+use paxos_server::{Config, Error, Key, NodeId, Replicated, Start, args::Member};
 use std::path::PathBuf;
-
-use axum::extract::{Path, State};
-use axum::{Json, Router, http::StatusCode, routing::get, routing::post};
-use paxos_server::{Config, Error, NodeId, Replicated, Start, args::Member};
 
 type Node = State<Replicated<crate::Seats>>;
 
@@ -22,6 +20,8 @@ struct Flags {
     peers: Vec<Member>,
     #[arg(long = "name", alias = "cluster", value_name = "NAME", default_value = "paxos", help = "The cluster's name")]
     cluster: String,
+    #[arg(long, value_name = "FILE", help = "The cluster key, which a node needs unless its address is loopback")]
+    key: Option<PathBuf>,
     #[arg(long, group = "start", help = "Start as an initial member of a new cluster (first start only)")]
     new_cluster: bool,
     #[arg(long, group = "start", help = "Wait to be added to a running cluster")]
@@ -41,7 +41,10 @@ pub async fn main() -> anyhow::Result<()> {
         None => Start::Member,
     };
     let peers = flags.peers.into_iter().map(|peer| (peer.id, peer.address));
-    let config = Config::new(NodeId(flags.id), flags.data, peers).cluster(flags.cluster).start(start);
+    let mut config = Config::new(NodeId(flags.id), flags.data, peers).cluster(flags.cluster).start(start);
+    if let Some(file) = flags.key {
+        config = config.key(Key::read(file)?);
+    }
     let node = Replicated::start(config).await?;
 
     let reserve = async |node: Node, Path((seat, guest))| json(node.apply((seat, guest)).await);

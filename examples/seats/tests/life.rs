@@ -6,6 +6,7 @@ use std::{
     fs,
     io::{Read as _, Write as _},
     net::TcpStream,
+    os::unix::fs::OpenOptionsExt as _,
     path::PathBuf,
     process::{Child, Command},
     sync::mpsc::{Receiver, channel},
@@ -13,7 +14,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use paxos_server::{Config, backup::Backup};
+use paxos_server::{Config, Key, backup::Backup};
 use tempfile::TempDir;
 
 const V1_BINARY: &str = env!("CARGO_BIN_EXE_seats-v1");
@@ -97,6 +98,9 @@ struct Cluster {
 impl Cluster {
     fn new() -> Self {
         let temp_dir = tempfile::tempdir().unwrap();
+        let key_file = fs::File::options().write(true).create_new(true).mode(0o600).open(temp_dir.path().join("key"));
+        key_file.unwrap().write_all(Key::generate().unwrap().to_hex().as_bytes()).unwrap();
+
         let free_addresses = || {
             Config::on_loopback(&temp_dir, 4).unwrap()[0].peers().map(|(id, address)| (id.0, address.into())).collect()
         };
@@ -121,6 +125,7 @@ impl Cluster {
         let peers = self.peer_addresses.range(..=id.max(3)).map(|(id, address)| format!("{id}={address}"));
         let mut command = Command::new(program);
         command.arg(id.to_string()).arg(self.data_dir(id)).arg(&self.http_addresses[&id]).args(peers).args(flags);
+        command.arg("--key").arg(self.temp_dir.path().join("key"));
         self.running.insert(id, command.spawn().unwrap());
     }
 

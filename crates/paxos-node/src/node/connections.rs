@@ -15,10 +15,10 @@ use std::{
 
 use paxos_process::{NodeId, NodeSet};
 use tokio::select;
-use tracing::{debug, warn};
+use tracing::warn;
 
 use crate::{
-    Identity, Key, KnownNodes, Peers, Roster, Stats,
+    Identity, Key, KnownNodes, Peers, PortSecurity, Roster, Stats,
     link::{Link, NodeContext, PeerQueues, PeerVersions, SILENCE_TIMEOUT, SharedPasts, host_part},
     listen::{Listener, Recipient},
     network::Network,
@@ -59,14 +59,16 @@ impl NetworkConfig {
         peer_options: Peers,
         process_inbox: Arc<dyn Recipient>,
     ) -> io::Result<Connections> {
+        self.check_security(peer_options.allows_unauthenticated)?;
         let listener = TcpListener::bind(self.listen)?;
         listener.set_nonblocking(true)?;
         let address = listener.local_addr()?;
 
         // The roster lists the peers and their addresses. A cluster with fixed members gets one built from the
         // configuration.
-        let Peers { addresses: address_overrides, known_nodes, leases, roster: dynamic_roster, keeps_file_limit } =
-            peer_options;
+        let Peers {
+            addresses: address_overrides, known_nodes, leases, roster: dynamic_roster, keeps_file_limit, ..
+        } = peer_options;
         let id = self.identity.node;
         let addresses = self.peers.into_iter().map(|(peer, address)| (peer, address.into())).chain(address_overrides);
         let roster = dynamic_roster.clone().unwrap_or_else(|| Roster::new(id, addresses.collect()));
@@ -80,7 +82,6 @@ impl NetworkConfig {
         let pasts = SharedPasts::new(id, known_nodes.clone());
 
         // With TLS, a background task watches the node's certificate.
-        warn_if_unauthenticated(id, address, self.key.as_ref());
         let tls = self.key.as_ref().and_then(Key::tls);
         let certificate_watcher = tls.map(|tls| tls.clone().watch(id, host_lookup(id, roster.clone()), stats.clone()));
 
@@ -128,6 +129,27 @@ impl NetworkConfig {
         })?;
         Ok(Connections { address, outbox, recipients, pasts, stats, network, relief_thread })
     }
+
+    /// Fails if the node's port would be open to the network, unless that is allowed.
+    fn check_security(&self, allows_unauthenticated: bool) -> io::Result<()> {
+        let node = self.identity.node;
+        let address = self.listen;
+        if !PortSecurity::Node(self.key.as_ref()).is_open_at(address) {
+            return Ok(());
+        }
+
+        if allows_unauthenticated {
+            warn!(%node, %address, "no cluster key is set, so connections are not authenticated");
+            return Ok(());
+        }
+        let message = format!(
+            "{node} refuses to serve {address} without authentication, because any program that can reach this \
+             address could act as a peer or a client\n\
+             help: set `Config::key` to the same key on every node. `Key::generate` creates one\n\
+             help: if you trust every program on the network, use `Peers::allow_unauthenticated`"
+        );
+        Err(io::Error::new(io::ErrorKind::InvalidInput, message))
+    }
 }
 
 /// Returns a function that lists the hosts at which peers and clients currently expect to find `node`. The hosts change
@@ -136,17 +158,6 @@ fn host_lookup(node: NodeId, roster: Roster) -> impl Fn() -> Vec<String> {
     move || {
         let addresses = [roster.address(node), roster.published(node)];
         addresses.iter().flatten().map(|address| host_part(&address.to_string())).collect()
-    }
-}
-
-/// Logs a warning if connections aren't authenticated, or only a debug message if the node listens on loopback.
-fn warn_if_unauthenticated(node: NodeId, address: SocketAddr, key: Option<&Key>) {
-    let needs_certificate = key.and_then(Key::tls).is_some_and(|tls| !tls.options().allow_plaintext);
-    let is_unauthenticated = !needs_certificate && key.and_then(Key::if_has_secret).is_none();
-    if is_unauthenticated && address.ip().is_loopback() {
-        debug!(%node, "no cluster key is set, so connections are not authenticated");
-    } else if is_unauthenticated {
-        warn!(%node, %address, "no cluster key is set, so connections are not authenticated");
     }
 }
 

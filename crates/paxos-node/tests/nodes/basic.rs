@@ -2,7 +2,7 @@
 
 use std::{
     collections::BTreeMap,
-    io::{Read, Write},
+    io::{self, Read, Write},
     net::{SocketAddr, TcpStream},
     time::{Duration, Instant},
 };
@@ -10,10 +10,12 @@ use std::{
 use paxos_basic::Replica;
 use paxos_codec::{FRAME_HEADER, MAX_PAYLOAD};
 use paxos_messages::single::{Output, Record, Request, Timer};
-use paxos_node::{AskError, Client, ClientError, Config, Faulty, Key, MAX_REQUEST, Matching, Node, NodeError, Store};
+use paxos_node::{
+    AskError, Client, ClientError, Config, Faulty, Key, MAX_REQUEST, Matching, Node, NodeError, Peers, Store,
+};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
-use paxos_testbed::WAIT_LIMIT;
+use paxos_testbed::{WAIT_LIMIT, in_private_network, needs};
 
 use crate::{ClusterLayout, MEMBERSHIP, PROTOCOL, frame, identity};
 
@@ -112,7 +114,7 @@ fn assert_rejected(address: SocketAddr, bytes: &[u8], reason: &str) {
     // The node must close the connection before the timeout. This may appear as a reset, because the node hasn't read
     // all of the input.
     if let Err(error) = stream.read_to_end(&mut reply) {
-        assert_eq!(error.kind(), std::io::ErrorKind::ConnectionReset, "{error}");
+        assert_eq!(error.kind(), io::ErrorKind::ConnectionReset, "{error}");
     }
 
     let reply = String::from_utf8_lossy(&reply);
@@ -182,6 +184,30 @@ fn a_node_rejects_invalid_connections_and_gives_the_reason() {
 
     let rejections = rejection_count() - initial_rejections;
     assert!((12..=13).contains(&rejections), "{rejections}"); // all but the caller with a valid handshake
+}
+
+#[needs("namespaces", "ip")]
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: namespaces")]
+fn a_node_needs_a_key_or_permission_to_serve_the_network() {
+    in_private_network("basic::a_node_needs_a_key_or_permission_to_serve_the_network", || {
+        let mut cluster = Cluster::start();
+        cluster.stop_nodes([1]);
+        let id = NodeId(1);
+        let start = |address: &str, key, peers| {
+            let (store, recovered) = Store::open(cluster.layout.data_directory(id), identity(id)).unwrap();
+            let config = Config { listen: address.parse().unwrap(), key, ..cluster.config(id) };
+            let node = Node::start_among(peers, config, replica(id), recovered, store, ())?;
+            node.handle().stop();
+            node.join().map_err(io::Error::other)
+        };
+
+        for address in ["192.0.2.1:7001", "0.0.0.0:7001"] {
+            assert_eq!(start(address, None, Peers::default()).unwrap_err().kind(), io::ErrorKind::InvalidInput);
+            start(address, Some(Key::generate().unwrap()), Peers::default()).unwrap();
+            start(address, None, Peers::default().allow_unauthenticated(true)).unwrap();
+        }
+    });
 }
 
 #[test]

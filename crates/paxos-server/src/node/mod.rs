@@ -15,6 +15,7 @@ pub(crate) mod reachability;
 pub(crate) mod recording;
 pub(crate) mod recovery;
 pub(crate) mod responder;
+mod security;
 pub(crate) mod settings;
 pub(crate) mod slow_slots;
 pub(crate) mod target;

@@ -22,10 +22,14 @@ use crate::Protocol;
 /// names.
 ///
 /// ```
-/// use paxos_server::{Config, NodeId, Protocol, Start};
+/// use paxos_server::{Config, Key, NodeId, Protocol, Start};
 ///
+/// # fn example() -> Result<(), Box<dyn std::error::Error>> {
 /// let peers = [(NodeId(1), "n1.example:7001"), (NodeId(2), "n2.example:7001"), (NodeId(3), "n3.example:7001")];
-/// let config = Config::new(NodeId(1), "data", peers).start(Start::NewCluster).protocol(Protocol::Raft);
+/// let key = Key::read("key")?;
+/// let config = Config::new(NodeId(1), "data", peers).key(key).start(Start::NewCluster).protocol(Protocol::Raft);
+/// # Ok(())
+/// # }
 /// ```
 #[derive(Clone, Debug)]
 #[must_use]
@@ -38,6 +42,7 @@ pub struct Config {
     pub(crate) expect_data: bool,
     pub(crate) cluster: String,
     pub(crate) key: Option<Key>,
+    pub(crate) allow_unauthenticated: bool,
     pub(crate) protocol: Protocol,
     pub(crate) quorums: Option<Rule>,
     pub(crate) listen: Option<SocketAddr>,
@@ -100,6 +105,7 @@ impl Config {
             expect_data: false,
             cluster: "paxos".into(),
             key: None,
+            allow_unauthenticated: false,
             protocol: Protocol::default(),
             quorums: None,
             listen: None,
@@ -151,8 +157,8 @@ impl Config {
         Self { cluster: name.into(), ..self }
     }
 
-    /// Sets the cluster key. Nodes and clients without it are rejected. By default, any program that can reach the port
-    /// is accepted.
+    /// Sets the cluster key, which encrypts the node's traffic. Nodes and clients without it are rejected. A node that
+    /// has neither a key nor [TLS](Self::tls) refuses to listen on any address other than loopback.
     pub fn key(self, key: Key) -> Self {
         // A `Key` also carries the TLS settings, so keep the existing ones unless the new key has its own.
         let tls = key.tls().or(self.key.as_ref().and_then(Key::tls)).cloned();
@@ -163,6 +169,12 @@ impl Config {
     /// certificate. Requires the `tls` feature.
     pub fn tls(self, tls: Tls) -> Self {
         Self { key: Key::combine(self.key, Some(tls)), ..self }
+    }
+
+    /// Lets the node listen on an address other than loopback without a [key](Self::key) or [TLS](Self::tls). Allow
+    /// this only if you trust every program on the network, because any of them can then read and change the data.
+    pub fn allow_unauthenticated(self, allow_unauthenticated: bool) -> Self {
+        Self { allow_unauthenticated, ..self }
     }
 
     /// Sets the replication protocol, which defaults to Multi-Paxos. It must be the same on all nodes and can never be
@@ -182,7 +194,7 @@ impl Config {
         Self { listen: Some(address), ..self }
     }
 
-    /// Serves `/metrics` and `/ready` over HTTP at this address. Port 0 selects a free port.
+    /// Serves `/metrics` and `/ready` over HTTP at this address, without authentication. Port 0 selects a free port.
     pub fn metrics(self, address: SocketAddr) -> Self {
         Self { metrics: Some(address), ..self }
     }

@@ -17,6 +17,9 @@ pub enum NodeError {
     Removed,
     /// The options are invalid, or are incompatible with the cluster that the node is trying to join.
     Config(String),
+    /// The node would serve an address other than loopback without authenticating its callers. It needs a
+    /// [key](crate::Config::key) or [TLS](crate::Config::tls).
+    Unauthenticated(String),
     /// The node can't listen on its own port or on its metrics port.
     Listen(io::ErrorKind, String),
     /// Another node is using the data directory.
@@ -96,6 +99,7 @@ impl fmt::Display for NodeError {
             Self::Removed => f.write_str("the node was removed from the cluster. Its data is no longer needed"),
             Self::Panicked(message) => paxos_node::NodeError::Panicked(message.clone()).fmt(f),
             Self::Config(text)
+            | Self::Unauthenticated(text)
             | Self::Listen(_, text)
             | Self::Locked(text)
             | Self::ForeignData(text)

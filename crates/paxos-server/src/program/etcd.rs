@@ -48,7 +48,8 @@ pub enum Commands {
     /// Run one node that serves the etcd API
     ///
     /// Nodes connect to each other at the addresses in --peers, and clients connect to this node at --listen-clients.
-    /// Without --trusted-ca-file, any program that can reach that address can read and modify every key.
+    /// To listen on an address other than loopback, the peer port needs a cluster key or TLS between nodes, and the
+    /// client port needs --trusted-ca-file, which makes it require client certificates.
     #[command(after_help = NODE_HELP)]
     Node(Box<Node>),
     #[expect(missing_docs, reason = "clap takes the help from `Save`")]
@@ -87,11 +88,15 @@ const NODE_HELP: &str = "Examples:
     cargo paxos etcd node --config paxos-etcd/cluster.toml --id 2
   To start the first of three machines for the first time:
     cargo paxos etcd node --config cluster.toml --id 1 --new-cluster
-  Each machine needs this cluster.toml and the same key from `openssl rand -hex 32`:
+  Each machine needs this cluster.toml, a certificate for its address, and a copy of the key
+  from `(umask 077; openssl rand -hex 32 > key)`. Clients need a certificate signed by ca.pem:
     cluster = \"shop\"
     machine = \"etcd/1\"
     key = \"key\"
     clients = \"0.0.0.0:2379\"
+    cert-file = \"node.pem\"
+    key-file = \"node.key\"
+    trusted-ca-file = \"ca.pem\"
     [peers]
     1 = \"10.0.0.1:2380\"
     2 = \"10.0.0.2:2380\"
@@ -209,6 +214,8 @@ impl Node {
         let build_client_server = |settings: &Settings, merged: &MergedOptions| {
             let listen = settings.client_listen_address(clients, merged.clients.as_deref())?;
             let tls = merged.client_tls.clone();
+            settings.check_etcd_port(listen, tls.as_ref())?;
+
             let scheme = if tls.is_some() { "https" } else { "http" };
             let advertised_url =
                 settings.advertised_client_url(advertise.or_else(|| merged.advertise.clone()), scheme, listen)?;

@@ -67,7 +67,7 @@ pub(crate) struct Flags {
     #[arg(long, hide = true, value_parser = clap::value_parser!(u8).range(1..=64))]
     pipeline: Option<u8>,
     /// Serve metrics over HTTP at this address, in the Prometheus text format. The metrics are at /metrics, and /ready
-    /// reports whether the node can currently vote
+    /// reports whether the node can currently vote. This port has no authentication, and reveals no keys or values
     #[arg(long, env = "PAXOS_METRICS", value_name = "ADDR")]
     metrics: Option<Address>,
     /// Interval between the leader's heartbeats. With --protocol cas, the minimum delay before a change is retried
@@ -124,9 +124,15 @@ pub(crate) struct CommonFlags {
     /// Name of the cluster. Nodes and clients of other clusters are rejected [default: paxos]
     #[arg(long = "name", alias = "cluster", env = "PAXOS_CLUSTER", value_name = "NAME")]
     cluster: Option<String>,
-    /// File containing the cluster key as 64 hexadecimal digits. Nodes and clients without this key are rejected
+    /// File containing the cluster key, which encrypts the traffic. Nodes and clients without this key are rejected. A
+    /// node needs a key or TLS to listen on any address other than loopback. Only the file's owner and group may have
+    /// access to it. To create one, run `(umask 077; openssl rand -hex 32 > key)`
     #[arg(long, env = "PAXOS_KEY", value_name = "FILE")]
     key: Option<PathBuf>,
+    /// Serve addresses other than loopback without authentication. Use this option only if you trust every program on
+    /// the network, because any of them can then read and change the data
+    #[arg(long, env = "PAXOS_ALLOW_UNAUTHENTICATED", value_parser = BoolishValueParser::new())]
+    allow_unauthenticated: bool,
     /// Append a recording of this node's run to this file, in the paxos-run/1 format, for `cargo paxos trace`. Use this
     /// option from the first time you start the node. The file grows without limit
     #[arg(long, env = "PAXOS_RECORD", value_name = "FILE", alias = "trace")]
@@ -283,6 +289,7 @@ impl Flags {
             quorums: flag_or_file(common.quorums, "quorums", file_options.quorums.as_deref(), str::parse)?,
             listen: listen.map(|address| resolve_address("--listen", &address)).transpose()?,
             key: Key::combine(key.transpose()?, tls),
+            allow_unauthenticated: common.allow_unauthenticated || file_options.allow_unauthenticated,
             metrics: metrics.map(|address| resolve_address("--metrics", &address)).transpose()?,
             heartbeat: heartbeat.unwrap_or(defaults.heartbeat),
             election: election.unwrap_or(defaults.election),

@@ -85,6 +85,7 @@ impl Flags {
         match result {
             Ok(()) | Err(NodeError::Stopped) => {}
             Err(NodeError::Removed) => logging::report_removal(id, log_format),
+            Err(NodeError::Unauthenticated(message)) => return Ok(args::usage(message)),
             Err(error) => {
                 match &error {
                     NodeError::OldCopy(_) => lines::set_cause(Cause::OldCopy),

@@ -56,20 +56,40 @@ pub(crate) struct HostedProcess<P: Subject, A, O> {
 }
 
 impl Host {
+    /// Fails if the node would serve the network without authentication. A store calls this before its first startup
+    /// step, because restoring a backup and joining a cluster write files before the node needs its address.
+    pub(super) fn check_listen_address(&self) -> Result<(), NodeError> {
+        if !self.settings.may_serve_network() {
+            self.permitted_listen_address()?;
+        }
+        Ok(())
+    }
+
     /// Returns the address to listen on. If that address is in use, a new node fails here, before it has written
     /// anything.
     pub(crate) fn resolve_listen_address(&self) -> Result<SocketAddr, NodeError> {
-        let Settings { config, id, own_address, peers, data_dir, .. } = &self.settings;
+        let Settings { id, own_address, data_dir, .. } = &self.settings;
         listen_address::warn_if_unspecified(*id, own_address);
-
-        let address = config
-            .listen
-            .or_else(|| listen_address::resolve(*id, own_address, peers, &self.shutdown, || self.owner.on_waiting()));
-        let address = address.ok_or(NodeError::Stopped)?;
+        let address = self.permitted_listen_address()?;
 
         if cluster::is_empty(data_dir) {
             TcpListener::bind(address).map_err(|error| self.listen_error(address, &error))?;
         }
+        Ok(address)
+    }
+
+    /// Determines the address to listen on, and checks that the node may serve it.
+    fn permitted_listen_address(&self) -> Result<SocketAddr, NodeError> {
+        let Settings { config, id, own_address, peers, .. } = &self.settings;
+        let may_serve_network = self.settings.may_serve_network();
+        let on_waiting = || self.owner.on_waiting();
+
+        let address = config.listen.or_else(|| {
+            listen_address::resolve(*id, own_address, peers, may_serve_network, &self.shutdown, on_waiting)
+        });
+        let address = address.ok_or(NodeError::Stopped)?;
+
+        self.settings.check_node_port(address).map_err(NodeError::Unauthenticated)?;
         Ok(address)
     }
 
@@ -131,6 +151,7 @@ impl Host {
         };
         let peers = roster.clone().map_or_else(|| Peers::at(settings.peers.clone()), Peers::changing);
         let peers = peers.known(known_nodes.clone()).leases(leases).keep_file_limit(!self.owner.is_standalone());
+        let peers = peers.allow_unauthenticated(settings.config.allow_unauthenticated);
 
         let faults = settings.config.disk_faults.unwrap_or_default(); // by default, no fault ever happens
         if let Some(faults) = settings.config.disk_faults.map(describe_faults) {

@@ -89,6 +89,7 @@ struct Lifecycle {
 
 impl Lifecycle {
     fn new(host: Host) -> Result<Self, NodeError> {
+        host.check_listen_address()?;
         let options = facts::start_options(&host.settings);
         let disk = facts::inspect_disk(&host.settings)?;
         facts::check_no_unfinished_restore(&host.settings, &disk)?;

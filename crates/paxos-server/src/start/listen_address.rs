@@ -15,6 +15,7 @@ use tracing::{info, warn};
 use crate::os::ending::ShutdownSignal;
 
 /// Returns the address to listen on. `own_address` is the address at which the `peers` reach this node.
+/// `may_serve_network` says whether the node would be allowed to listen on an address other than loopback.
 ///
 /// A name server may start later than the node, so this waits until the host name can be resolved. It calls
 /// `on_waiting` the first time that a lookup fails or takes too long, and returns `None` if the user stops the node in
@@ -24,6 +25,7 @@ pub(crate) fn resolve(
     node: NodeId,
     own_address: &Address,
     peers: &BTreeMap<NodeId, Address>,
+    may_serve_network: bool,
     shutdown: &ShutdownSignal,
     on_waiting: impl Fn(),
 ) -> Option<SocketAddr> {
@@ -34,9 +36,12 @@ pub(crate) fn resolve(
         match own_address.resolve(Instant::now() + LOOKUP_INTERVAL) {
             Ok(addresses) => {
                 let deadline = Instant::now() + LOOKUP_INTERVAL;
-                // A peer whose name can't be resolved in time counts as remote.
-                let is_remote =
-                    |peer: &Address| !peer.resolve(deadline).is_ok_and(|resolved| resolved.iter().any(is_loopback));
+                let is_remote = |peer: &Address| match peer.resolve(deadline) {
+                    Ok(resolved) => !resolved.iter().any(is_loopback),
+                    // A peer whose name can't be resolved in time counts as remote, unless this node would then refuse
+                    // to start. A slow lookup must not stop a local cluster that has no key.
+                    Err(_) => may_serve_network,
+                };
                 let is_host_name = own_address.to_string().parse::<SocketAddr>().is_err();
                 let address = choose_address(&addresses, || is_host_name && peers.values().any(is_remote));
 
@@ -44,7 +49,7 @@ pub(crate) fn resolve(
                     info!(
                         target: "paxos::node",
                         %node, name = %own_address, %address,
-                        "listening on all addresses, because this node's host name resolves only to a loopback \
+                        "this node must listen on all addresses, because its host name resolves only to a loopback \
                          address here, which other machines can't reach. To choose one address, use --listen"
                     );
                 }
@@ -104,7 +109,7 @@ fn choose_address(candidates: &[SocketAddr], has_remote_peers: impl FnOnce() -> 
 }
 
 fn is_loopback(address: &SocketAddr) -> bool {
-    address.ip().is_loopback()
+    address.ip().to_canonical().is_loopback()
 }
 
 /// How long a lookup may take before a warning is logged.
@@ -122,7 +127,8 @@ mod tests {
     fn node_listens_on_a_local_address() {
         let peers = |peer: &str| BTreeMap::from([(NodeId(2), peer.parse().unwrap())]);
         let listen_address = |own_address: &str, peer| {
-            resolve(NodeId(1), &own_address.parse().unwrap(), &peers(peer), &ShutdownSignal::default(), || {}).unwrap()
+            resolve(NodeId(1), &own_address.parse().unwrap(), &peers(peer), true, &ShutdownSignal::default(), || {})
+                .unwrap()
         };
         let check = |own_address, peer, expected: &str| {
             assert_eq!(listen_address(own_address, peer).to_string(), expected, "{own_address}, {peer}");
@@ -155,7 +161,9 @@ mod tests {
     fn node_stopped_during_startup_still_gets_its_address() {
         let shutdown = ShutdownSignal::default();
         shutdown.request(StopMode::Graceful);
-        assert!(resolve(NodeId(1), &"127.0.0.1:7001".parse().unwrap(), &BTreeMap::new(), &shutdown, || {}).is_some());
+        assert!(
+            resolve(NodeId(1), &"127.0.0.1:7001".parse().unwrap(), &BTreeMap::new(), true, &shutdown, || {}).is_some()
+        );
     }
 
     #[test]
@@ -164,7 +172,7 @@ mod tests {
         let shutdown = ShutdownSignal::default();
 
         thread::scope(|scope| {
-            let resolver = scope.spawn(|| resolve(NodeId(1), &own_address, &BTreeMap::new(), &shutdown, || {}));
+            let resolver = scope.spawn(|| resolve(NodeId(1), &own_address, &BTreeMap::new(), true, &shutdown, || {}));
             shutdown.request(StopMode::Graceful);
             assert_eq!(resolver.join().unwrap(), None);
         });

@@ -14,6 +14,7 @@ use crate::{
 pub(super) fn adapt_error(mut error: NodeError) -> NodeError {
     match &mut error {
         NodeError::Config(text)
+        | NodeError::Unauthenticated(text)
         | NodeError::Listen(_, text)
         | NodeError::Locked(text)
         | NodeError::ForeignData(text)
@@ -66,8 +67,8 @@ fn adapt_flag(word: &str) -> String {
 }
 
 /// The flags that correspond to `Config` methods, separated by spaces and spelt like the methods.
-const CONFIG_FLAGS: &str =
-    "id data peers expect_data key protocol quorums listen metrics heartbeat election leases thrifty";
+const CONFIG_FLAGS: &str = "id data peers expect_data key allow_unauthenticated protocol quorums listen metrics \
+    heartbeat election leases thrifty";
 /// The flags that correspond to `TlsOptions` fields, in the same form.
 const TLS_FLAGS: &str = "cert_file key_file trusted_ca_file peer_cert_file peer_key_file peer_trusted_ca_file \
     peer_cert_allowed_cn allow_plaintext";

@@ -36,6 +36,8 @@ pub(crate) struct Written {
     pub(super) quorums: Option<String>,
     pub(super) cluster: Option<String>,
     pub(super) key: Option<PathBuf>,
+    #[serde(default)]
+    pub(super) allow_unauthenticated: bool,
     pub(super) metrics: Option<String>,
     pub(super) heartbeat: Option<String>,
     pub(super) election: Option<String>,
