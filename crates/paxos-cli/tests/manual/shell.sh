@@ -79,12 +79,10 @@ sample() { paxos $1 --help | sed -n "\|^  *$2|,\|^  *$3|s/^ *//p" | grep .; }
 quoted() { paxos $1 --help | tr -s '\n ' ' ' | grep -oE "\`$2[^\`]*" | tr -d '`'; }
 
 certificates() {
-    local name new="openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc"
+    local new="openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc"
     $new -subj /CN=ca -keyout ca.key -out ca.pem
-    for name in node client; do
-        $new -CA ca.pem -CAkey ca.key -addext basicConstraints=CA:FALSE -subj /CN=$name -keyout $name.key -out $name.pem \
-            -addext subjectAltName=IP:127.0.0.1,IP:10.0.0.1 -addext extendedKeyUsage=serverAuth,clientAuth
-    done
+    $new -CA ca.pem -CAkey ca.key -addext basicConstraints=CA:FALSE -subj /CN=node -keyout node.key -out node.pem \
+        -addext subjectAltName=IP:10.0.0.1
 }
 
 while IFS=$'\x1f' read -rd '' -a call; do
