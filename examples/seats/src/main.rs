@@ -3,6 +3,8 @@
 mod service;
 mod v1;
 mod v2;
-
-use service::main;
 use v2::Seats;
+
+fn main() -> anyhow::Result<()> {
+    service::main()
+}

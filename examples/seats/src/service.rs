@@ -41,10 +41,8 @@ pub async fn main() -> anyhow::Result<()> {
         None => Start::Member,
     };
     let peers = flags.peers.into_iter().map(|peer| (peer.id, peer.address));
-    let mut config = Config::new(NodeId(flags.id), flags.data, peers).cluster(flags.cluster).start(start);
-    if let Some(file) = flags.key {
-        config = config.key(Key::read(file)?);
-    }
+    let config = Config::new(NodeId(flags.id), flags.data, peers).cluster(flags.cluster).start(start);
+    let config = if let Some(file) = flags.key { config.key(Key::read(file)?) } else { config };
     let node = Replicated::start(config).await?;
 
     let reserve = async |node: Node, Path((seat, guest))| json(node.apply((seat, guest)).await);

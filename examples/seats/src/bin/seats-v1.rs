@@ -6,5 +6,8 @@ mod service;
 #[path = "../v1.rs"]
 mod v1;
 
-use service::main;
 use v1::Seats;
+
+fn main() -> anyhow::Result<()> {
+    service::main()
+}
