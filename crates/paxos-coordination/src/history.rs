@@ -106,6 +106,17 @@ impl History {
         slices.flat_map(|slice| slice.entries).filter_map(Entry::current)
     }
 
+    /// Returns a history that holds only the current versions, as if all changes up to the store's `revision` had been
+    /// freed.
+    pub(crate) fn current_versions(&self, revision: i64) -> Self {
+        let mut current = Self { freed_below: revision + 1, ..Self::default() };
+        // The range from `\0` to `\0` contains all keys.
+        for version in self.range(&[0], &[0]) {
+            current.insert(Version { sub_revision: 0, ..version.clone() });
+        }
+        current
+    }
+
     /// Returns the changes from `revision` on, in order.
     pub(crate) fn changes_since(&self, revision: i64) -> impl Iterator<Item = &Version> {
         self.changes.from(&(revision, 0)).map(|(_, (version, _))| version)

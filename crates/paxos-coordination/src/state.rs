@@ -3,7 +3,7 @@
 //! The service replicates the store, and keeps a [`Clerk`] next to it on each node. The clerk is the unreplicated part
 //! of the state: the leader's lease timers, and the writes that this node's clients are waiting for.
 
-use alloc::vec::Vec;
+use alloc::{collections::BTreeMap, vec::Vec};
 use core::ops::Range;
 
 use paxos_kv::{Actions, Failure, Fold, Found, Operation, Outcome, Query, Reply, State, Timer};
@@ -80,6 +80,13 @@ impl State for Store {
     fn restore(_: u64, snapshot: &Bytes, unread: &mut Range<usize>) -> Option<Self> {
         let saved_range = core::mem::replace(unread, unread.end..unread.end);
         Self::from_snapshot(&snapshot.as_slice()[saved_range])
+    }
+
+    /// Keeps only the current version of each key, because a restore doesn't use the others. The waiting halves of
+    /// large writes are discarded too.
+    fn without_history(self) -> Self {
+        let history = self.history.current_versions(self.revision);
+        Self { history, compacted: self.revision, waiting_halves: BTreeMap::new(), ..self }
     }
 
     /// Applies a command. The outcome contains only the error, if any, because sessions store outcomes. The client's

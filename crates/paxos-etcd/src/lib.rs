@@ -24,7 +24,7 @@ use tempfile as _;
 
 use std::process::ExitCode;
 
-use paxos_coordination::Member;
+use paxos_coordination::{Member, Store};
 use paxos_multi::Replica;
 use paxos_server::{ending, etcd::Commands, tools::command_line};
 
@@ -79,7 +79,7 @@ pub fn run(command: Commands) -> anyhow::Result<ExitCode> {
         }
         Commands::Backup(mut options) => {
             options.target.default_to(&[command_line::ETCD_DIRECTORY]);
-            options.run(restore::open)
+            options.run_for_etcd::<Store>(restore::open)
         }
         // `running` returns a directory if the options select a running cluster instead of a new one.
         Commands::Restore(options) => match options.running() {

@@ -12,11 +12,11 @@ use core::{
     panic::RefUnwindSafe,
 };
 
-use paxos_messages::Slot;
+use paxos_messages::{Bytes, Slot, multi::Entry};
 
-use crate::{Machine, State, Witness};
+use crate::{Batch, Machine, State, Witness};
 
-/// A type-erased view of a [`Machine`], with the methods needed to compare it with another node's.
+/// A type-erased view of a [`Machine`], with the methods needed to compare it with another node's and to back it up.
 pub trait Comparable {
     /// Returns the first slot that has not been applied. See [`Machine::applied`].
     fn applied(&self) -> Slot;
@@ -26,7 +26,12 @@ pub trait Comparable {
     fn version(&self) -> u32;
     /// Returns a function that hashes the contents that the digest doesn't cover, if any. See [`State::content`].
     fn content(&self) -> Option<Box<dyn FnOnce() -> Option<u64> + Send>>;
+    /// Copies the state, and returns a function that applies further entries to the copy and encodes it for a backup.
+    /// The function may be slow, so it runs on another thread.
+    fn copy_for_backup(&self) -> EncodeBackup;
 }
+
+type EncodeBackup = Box<dyn FnOnce(&[Entry<Batch>]) -> Bytes + Send>;
 
 impl<S: State> Comparable for Machine<S> {
     fn applied(&self) -> Slot {
@@ -43,6 +48,16 @@ impl<S: State> Comparable for Machine<S> {
 
     fn content(&self) -> Option<Box<dyn FnOnce() -> Option<u64> + Send>> {
         self.state.content()
+    }
+
+    fn copy_for_backup(&self) -> EncodeBackup {
+        let mut machine = self.clone();
+        Box::new(move |entries| {
+            for entry in entries {
+                machine.apply(machine.applied, entry, drop);
+            }
+            machine.into_backup_snapshot()
+        })
     }
 }
 

@@ -18,7 +18,10 @@
 //!   send many commands. It expires only if [`MAX_SESSIONS`] other sessions have been opened or used since its last
 //!   command, or if a custom state machine returns large responses that clients don't acknowledge.
 
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::{
+    collections::{BTreeMap, VecDeque},
+    vec,
+};
 
 use paxos_messages::Bytes;
 
@@ -120,6 +123,21 @@ impl Sessions {
             self.evict_least_recently_used();
         }
         outcome
+    }
+
+    /// Closes all sessions. Their IDs are still never reused.
+    pub(crate) fn close_all(&mut self) {
+        *self = Self { last_id: self.last_id, ..Self::new() };
+    }
+
+    /// Overwrites the stored responses of a custom state machine with zeros. A digest covers only their lengths, so it
+    /// stays the same.
+    pub(crate) fn erase_payloads(&mut self) {
+        for response in self.by_id.values_mut().flat_map(|session| &mut session.responses) {
+            if let Some(Response::Custom(Some(payload))) = response {
+                *payload = vec![0; payload.len()].into();
+            }
+        }
     }
 
     /// Adds the sessions to a digest. The cost grows with the number of stored responses.
@@ -299,8 +317,6 @@ const KIND_PAYLOAD_OMITTED: u8 = 7;
 
 #[cfg(test)]
 mod tests {
-    use alloc::vec;
-
     use super::*;
 
     #[test]

@@ -62,6 +62,34 @@ impl<S: State> Machine<S> {
         SnapshotWriter::new(self).advance(usize::MAX).expect("a piece without a limit contains the whole snapshot")
     }
 
+    /// Serialises only the current state, for a backup. This leaves out the state's
+    /// [history](State::without_history), and the sessions, whose stored responses may hold deleted values.
+    ///
+    /// # Panics
+    ///
+    /// In the same cases as [`snapshot`](Self::snapshot).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn into_backup_snapshot(mut self) -> Bytes {
+        self.sessions.close_all();
+        self.state = self.state.without_history();
+        self.snapshot()
+    }
+
+    /// Serialises the state for a restored node, with zeros in place of the sessions' stored responses. No client of
+    /// the new cluster has one of these sessions. They stay open because the [digest](Self::digest) covers them, and
+    /// another node may have been restored by a program that can't close them.
+    ///
+    /// # Panics
+    ///
+    /// In the same cases as [`snapshot`](Self::snapshot).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn into_restored_snapshot(mut self) -> Bytes {
+        self.sessions.erase_payloads();
+        self.snapshot()
+    }
+
     /// Encodes the start of a snapshot, which is everything before the state's entries.
     fn encode_header(&self) -> Vec<u8> {
         let mut out = Vec::new();

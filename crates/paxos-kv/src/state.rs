@@ -93,6 +93,12 @@ pub trait State: Value + Default + Send + Sync + 'static {
         Self::restore(key_count, snapshot, unread).ok_or(None)
     }
 
+    /// Discards any deleted or overwritten values that the state keeps. The result is only saved in a backup.
+    #[must_use]
+    fn without_history(self) -> Self {
+        self
+    }
+
     /// Lets the state reuse the memory of a finished snapshot, so that its contents are held in memory only once.
     /// Processes about `chunk_bytes` bytes from the start of `remaining`, and advances the range past them.
     fn share(&mut self, _snapshot: &Bytes, remaining: &mut Range<usize>, _chunk_bytes: usize) {

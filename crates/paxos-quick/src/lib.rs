@@ -207,8 +207,8 @@ fn execute(
         }
         Command::Store(StoreCommand::Kv(command)) => command.run(),
         Command::Store(StoreCommand::Members(command)) => command.run(),
-        // Only `paxos-etcd` can read a backup of the coordination service. It gets all arguments except the first,
-        // which is this program's name.
+        // Only `paxos-etcd` can read a backup or a log of the coordination service. It gets all arguments except the
+        // first, which is this program's name.
         Command::Store(StoreCommand::Backup(command)) if command.needs_etcd() => {
             etcd.run(Commands::Backup(command.into()), 1)
         }

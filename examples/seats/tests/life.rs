@@ -1,6 +1,11 @@
 //! Takes a cluster of this service through its lifecycle while a guest keeps reserving seats, one after another.
 #![cfg(unix)]
 
+#[path = "../src/v1.rs"]
+mod v1;
+#[path = "../src/v2.rs"]
+mod v2;
+
 use std::{
     collections::BTreeMap,
     fs,
@@ -66,7 +71,7 @@ fn no_acknowledged_seat_is_lost() {
     cluster.wipe(2);
     cluster.interrupt(4);
     let backup_file = cluster.temp_dir.path().join("backup");
-    Backup::of_directory(cluster.data_dir(4)).unwrap().save(&backup_file).unwrap();
+    Backup::of_directory_with::<v2::Seats>(cluster.data_dir(4)).unwrap().save(&backup_file).unwrap();
     fs::remove_dir_all(cluster.data_dir(3)).unwrap();
 
     cluster.responses = spawn_guest(&cluster.http_addresses, 1 << 30);

@@ -1,8 +1,7 @@
 //! Detects when the state has shrunk enough to justify an early snapshot.
 //!
 //! Snapshots are normally triggered by the number of bytes applied, but a deletion adds very few. Without this check,
-//! the latest snapshot would keep the deleted data in memory, on disk and in every backup until many more bytes were
-//! written.
+//! the latest snapshot would keep the deleted data in memory and on disk until many more bytes were written.
 
 use core::hash::{Hash, Hasher};
 

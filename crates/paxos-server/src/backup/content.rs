@@ -2,11 +2,11 @@
 //! the ballots, terms or members.
 //!
 //! The records are read from a *checkpoint*, the compacted form of a node's log. The state and the commands stay
-//! encoded, so `paxos backup` doesn't need the application's types.
+//! encoded, so only the methods that execute the log need the application's types.
 
 use std::collections::BTreeMap;
 
-use paxos_kv::Batch;
+use paxos_kv::{Batch, Machine, Program, State, catch_panic};
 use paxos_messages::{
     Bytes, Slot, Tunable as _, Tuning,
     multi::{self, Entry, Incoming, PART, SnapshotPart},
@@ -15,7 +15,9 @@ use paxos_multi::Options;
 use paxos_process::{NodeId, NodeSet, Process};
 use paxos_quorums::Quorums;
 use paxos_raft::{self as raft, Term};
-use serde::{Serialize, de::DeserializeOwned};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+
+use super::error::BackupError;
 
 pub(super) type MultiRecord = multi::Record<Batch>;
 pub(super) type RaftRecord = raft::Record<Batch>;
@@ -30,13 +32,46 @@ pub(super) struct Content {
     /// One entry for each slot from `snapshot_end` on.
     pub(super) entries: Vec<Entry<Batch>>,
     /// The types of a custom state machine, which let a restored node reject a program that would misread the data.
-    pub(super) program: Option<paxos_kv::Program>,
+    pub(super) program: Option<Program>,
 }
 
 impl Content {
     /// The first slot after the last entry.
     pub(super) const fn end(&self) -> u64 {
         self.snapshot_end + self.entries.len() as u64
+    }
+
+    /// Rebuilds the state machine in memory by loading the snapshot and applying the entries.
+    pub(super) fn machine<S: State>(&self) -> Result<Machine<S>, BackupError> {
+        let Self { snapshot_end, snapshot, entries, .. } = self;
+        let machine =
+            if *snapshot_end == 0 { Some(Machine::with(S::default())) } else { Machine::of_snapshot(snapshot).ok() };
+        // The snapshot must end at the slot that the header gives.
+        let mut machine = machine.filter(|machine| machine.applied().0 == *snapshot_end).ok_or(BackupError::Damaged)?;
+
+        for entry in entries {
+            machine.apply(machine.applied(), entry, drop);
+        }
+        Ok(machine)
+    }
+
+    /// Executes the entries, and returns content that consists of a single snapshot, which `encode` writes.
+    pub(super) fn executed<S: State>(&self, encode: fn(Machine<S>) -> Bytes) -> Result<Self, BackupError> {
+        let mut content = Self { snapshot_end: self.end(), program: self.program.clone(), ..Self::default() };
+        // A snapshot must cover at least one slot.
+        if self.end() > 0 {
+            content.snapshot = catch_panic(|| self.machine().map(encode)).map_err(BackupError::State)??;
+            check_size(&content.snapshot).map_err(BackupError::State)?;
+        }
+        Ok(content)
+    }
+
+    /// Checks that the custom state machine in `program` wouldn't misread this content.
+    pub(super) fn check_types(&self, program: &Program) -> Result<(), BackupError> {
+        match self.program.as_ref().and_then(|recorded| program.conflict(recorded)) {
+            Some(conflict) => Err(BackupError::State(conflict)),
+            None => Ok(()),
+        }
     }
 
     /// Splits the snapshot into parts that each fit in a record. Yields nothing if there is no snapshot.
@@ -54,6 +89,11 @@ impl Content {
     }
 }
 
+/// Checks that a node could be restored from `snapshot`.
+pub(super) fn check_size(snapshot: &Bytes) -> Result<(), String> {
+    if Incoming::may_travel(snapshot) { Ok(()) } else { Err("it exceeds the snapshot limit of 1 GiB".into()) }
+}
+
 /// The log as one node sees it, reconstructed from the node's records.
 #[derive(Default)]
 pub(super) struct LogView {
@@ -63,7 +103,9 @@ pub(super) struct LogView {
     pub(super) chosen_below: u64,
     /// Votes that come after a slot for which the node has no value. They are left out of `content`, because their
     /// commands may depend on the missing ones.
-    pub(super) entries_after_gap: BTreeMap<Slot, Entry<Batch>>,
+    entries_after_gap: BTreeMap<Slot, Entry<Batch>>,
+    /// The number of those votes.
+    pub(super) left_out: u64,
     /// Whether the node is known to be missing data, because it is recovering, is receiving a snapshot, or was rolled
     /// back to an old copy of its data.
     pub(super) is_behind: bool,
@@ -79,7 +121,15 @@ impl LogView {
             record.add_to(&mut view);
         }
         view.is_behind |= view.incoming_snapshot.partial().is_some();
+        view.left_out = view.entries_after_gap.len() as u64;
         view
+    }
+
+    /// Builds the view of a node that has sent a snapshot of its state instead of its records.
+    pub(super) fn from_state(header: StateHeader, snapshot: Bytes) -> Self {
+        let StateHeader { end, chosen_below, left_out, is_behind } = header;
+        let content = Content { snapshot_end: end, snapshot, ..Content::default() };
+        Self { content, chosen_below, left_out, is_behind, ..Self::default() }
     }
 
     /// Adds the next part of a snapshot. Once the snapshot is complete, it replaces the content collected so far.
@@ -104,6 +154,18 @@ impl LogView {
             self.content.entries.push(next);
         }
     }
+}
+
+/// Describes the snapshot of a node's current state that follows it in a download. Nodes and tools exchange this
+/// struct, so its fields must not change.
+#[derive(Serialize, Deserialize)]
+pub(super) struct StateHeader {
+    /// The first slot that the snapshot doesn't cover. If this is 0, the snapshot is empty.
+    pub(super) end: u64,
+    /// See the fields of [`LogView`] for this value and the next two.
+    pub(super) chosen_below: u64,
+    pub(super) left_out: u64,
+    pub(super) is_behind: bool,
 }
 
 /// A log record of a protocol that supports backups.

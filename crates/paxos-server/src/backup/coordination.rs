@@ -3,9 +3,12 @@
 //! Such a backup can't be restored unchanged: the new cluster would reissue revisions, which clients use as fencing
 //! tokens. Instead, `paxos-etcd`, which can decode the state, derives a second backup that is safe to restore.
 
+use std::path::Path;
+
 use paxos_codec::decode_first;
 use paxos_kv::{Machine, State};
 use paxos_messages::{Slot, multi::Entry};
+use paxos_node::Identity;
 use paxos_process::NodeId;
 
 use super::{
@@ -43,6 +46,12 @@ impl Backup {
         let mut backup = Self::new(&Summary { time: 0, slots: 1, ..summary }, content)?;
         backup.is_prepared = true;
         Ok(backup)
+    }
+
+    /// Whether `directory` holds the data of a node of the coordination service.
+    pub(crate) fn is_coordination_directory(directory: &Path) -> bool {
+        let protocol = protocol_id(Protocol::Multi, Some(COORDINATION_MACHINE));
+        Identity::read(directory).is_ok_and(|identity| identity.protocol == protocol)
     }
 
     /// Whether `bytes` start like a backup of the coordination service, written by either `etcdctl snapshot save` or

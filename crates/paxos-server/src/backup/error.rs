@@ -59,6 +59,11 @@ pub enum BackupError {
     Compressed(&'static str),
     /// The file or pipe is empty.
     NoBytes(PathBuf),
+    /// The log of a stopped node can't be executed without the code of its state machine. Holds the name of that state
+    /// machine, or `None` for the key-value store.
+    NeedsCode(Option<String>),
+    /// The current state can't be computed or encoded. Holds the reason.
+    State(String),
 }
 
 impl BackupError {
@@ -142,6 +147,27 @@ impl fmt::Display for BackupError {
                 "the new cluster cannot be called {name:?}, because the backup comes from a cluster with that \
                  name\nhelp: choose another name, so that the new cluster rejects the old one's nodes and clients"
             ),
+            Self::NeedsCode(None) => f.write_str(
+                "the directory holds the key-value store, and not a custom state machine\n\
+                 help: call `Backup::of_directory`",
+            ),
+            Self::NeedsCode(Some(machine)) if machine == COORDINATION_MACHINE => write!(
+                f,
+                "the directory holds the coordination service, whose log this program cannot execute\n\
+                 help: back it up with `{} backup`",
+                program_of(Some(COORDINATION_MACHINE))
+            ),
+            Self::NeedsCode(Some(machine)) => write!(
+                f,
+                "no backup was taken, because the log holds deleted and overwritten values, and only the code of \
+                 {machine} can compute the current state from it\n\
+                 help: start the node, which doesn't need a quorum, and back it up with `--node ID`. A program that \
+                 has this code can also call `Backup::of_directory_with`\n\
+                 help: {INCLUDE_LOG_HELP}"
+            ),
+            Self::State(reason) => {
+                write!(f, "no backup was taken, because the state cannot be saved: {reason}\nhelp: {INCLUDE_LOG_HELP}")
+            }
             Self::Machine(None) => f.write_str(
                 "this is a backup of the key-value store, but this command is for a different service\n\
                  help: restore it with `paxos restore`",
@@ -169,3 +195,6 @@ impl From<StoreError> for BackupError {
         }
     }
 }
+
+const INCLUDE_LOG_HELP: &str =
+    "to save the node's log instead, with its deleted and overwritten values, run `paxos backup` with --include-log";

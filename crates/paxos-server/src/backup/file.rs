@@ -4,7 +4,7 @@
 //! "paxos-backup/1\n"
 //! the summary, the first slot after the snapshot u64, the length of the snapshot u64
 //! the snapshot
-//! an entry for each slot after the snapshot
+//! an entry for each slot after the snapshot, if the backup includes the log
 //! the program (versions and types) of a custom state machine, if known
 //! SHA-256 of everything above
 //! ```
@@ -34,6 +34,8 @@ pub struct Backup {
     /// Whether this backup was built by [`prepared`](Self::prepared), which makes a backup of the coordination service
     /// safe to restore.
     pub(super) is_prepared: bool,
+    /// Whether the backup is known to be a copy of a node's log, which may hold deleted and overwritten values.
+    pub(crate) has_log: bool,
 }
 
 impl Backup {
@@ -136,16 +138,7 @@ impl Backup {
     /// Rebuilds the state machine in memory by loading the snapshot and applying the entries.
     #[doc(hidden)]
     pub fn machine<S: State + Default>(&self) -> Result<Machine<S>, BackupError> {
-        let Content { snapshot_end, snapshot, entries, .. } = &self.content;
-        let machine =
-            if *snapshot_end == 0 { Some(Machine::with(S::default())) } else { Machine::of_snapshot(snapshot).ok() };
-        // The snapshot must end at the slot that the header gives.
-        let mut machine = machine.filter(|machine| machine.applied().0 == *snapshot_end).ok_or(BackupError::Damaged)?;
-
-        for entry in entries {
-            machine.apply(machine.applied(), entry, drop);
-        }
-        Ok(machine)
+        self.content.machine()
     }
 
     /// Encodes a backup and then parses the result, which ensures that only a readable backup is ever saved.
@@ -186,12 +179,14 @@ impl Backup {
         let entries = (snapshot_end..summary.slots).map(|_| decode_first(&mut unread).ok()).collect::<Option<_>>()?;
         let program = if unread.is_empty() { None } else { Some(decode_first(&mut unread).ok()?) };
 
-        let has_valid_slots = snapshot_end <= summary.slots && summary.slots < Slot::END.0;
+        let end = summary.slots;
+        let has_valid_slots = snapshot_end <= end && end < Slot::END.0;
         let fits_size_limit = Incoming::may_travel(&snapshot);
         let has_valid_snapshot = (snapshot_end == 0) == snapshot.is_empty() && fits_size_limit;
         let is_valid = has_valid_slots && has_valid_snapshot && unread.is_empty();
         is_valid.then_some(Self {
             summary,
+            has_log: snapshot_end < end,
             content: Content { snapshot_end, snapshot, entries, program },
             encoded,
             is_prepared: false,

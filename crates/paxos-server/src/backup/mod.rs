@@ -1,8 +1,9 @@
 //! Backup and restore for the key-value store and for custom state machines, running on Multi-Paxos or Raft.
 //!
-//! A backup consists of one node's latest snapshot and the log entries that follow it. Both stay encoded, so a program
-//! can take, check or restore a backup without knowing the application's types. All functions in this module block the
-//! calling thread.
+//! A backup is a snapshot of the current state, without deleted or overwritten values. The snapshot stays encoded, so a
+//! program can back up a running node, or check or restore a backup, without knowing the application's types. If a node
+//! of version 0.12.2 or earlier runs a custom state machine or the coordination service, it can only send its log, and
+//! the backup then does contain such values. All functions in this module block the calling thread.
 //!
 //! ```no_run
 //! use paxos_server::backup::Backup;
@@ -18,20 +19,24 @@
 //! 1. `content.rs` converts between a node's records and the content of a backup.
 //! 2. `file.rs` defines the file format, and `summary.rs` defines the metadata in the file's header.
 //! 3. `take.rs` fetches the records from a data directory or a running node. `receive.rs` is the client's side of a
-//!    download, and `downloads.rs` is the node's side.
-//! 4. `restore.rs` creates the data directories of a new cluster, and `coordination.rs` adds the extra step that the
+//!    download, and `downloads.rs` and `node_state.rs` are the node's side.
+//! 4. `draft.rs` reduces what was fetched to the current state.
+//! 5. `restore.rs` creates the data directories of a new cluster, and `coordination.rs` adds the extra step that the
 //!    coordination service (`paxos-etcd`) needs.
 
 mod content;
 mod coordination;
 pub(crate) mod downloads;
+mod draft;
 mod error;
 mod file;
+mod node_state;
 mod receive;
 mod restore;
 mod summary;
 mod take;
 
+pub(crate) use draft::{Draft, Scope};
 pub use error::BackupError;
 pub use file::Backup;
 pub use summary::Summary;

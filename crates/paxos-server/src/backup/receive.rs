@@ -1,13 +1,17 @@
-//! The client's side of a backup download, which fetches a running node's records. `downloads.rs` is the node's side.
+//! The client's side of a backup download, which fetches a running node's records or its state. `downloads.rs` is the
+//! node's side.
 
-use std::time::Duration;
+use std::{
+    thread,
+    time::{Duration, Instant},
+};
 
 use paxos_codec::decode_first;
 use paxos_kv::Reply;
 use paxos_messages::Bytes;
 use paxos_node::{Client, ClientError};
 
-use super::content::{BackupRecord, LogView};
+use super::content::{BackupRecord, LogView, StateHeader};
 use crate::operator::wire::{Question, WireRequest, unpack};
 
 /// A channel for sending requests to the node that is being backed up.
@@ -67,11 +71,7 @@ impl BackupSource for RemoteNode {
 
 /// Downloads and decodes all of the node's records.
 pub(super) fn receive_records<R: BackupRecord>(node: &mut dyn BackupSource) -> Result<LogView, ClientError> {
-    let bytes = match download_pages(node, MAX_PAGES_IN_FLIGHT) {
-        // A node that is short of memory drops some responses, but never the only one on a connection.
-        Err(ClientError::Withheld) => download_pages(node, 1),
-        result => result,
-    }?;
+    let bytes = download(node, &Question::Backup)?;
 
     let mut unread = &bytes[..];
     let mut records = Vec::<R>::new();
@@ -83,27 +83,73 @@ pub(super) fn receive_records<R: BackupRecord>(node: &mut dyn BackupSource) -> R
     Ok(LogView::from_checkpoint(records))
 }
 
+/// Downloads a snapshot of the node's current state. The inner error is the node's reason for being unable to save it.
+pub(super) fn receive_state(
+    node: &mut dyn BackupSource,
+    with_unconfirmed: bool,
+) -> Result<Result<LogView, String>, ClientError> {
+    let bytes = Bytes::from(download(node, &Question::BackupState { with_unconfirmed })?);
+
+    let mut unread = bytes.as_slice();
+    let header: Result<StateHeader, String> =
+        decode_first(&mut unread).map_err(|error| ClientError::Misunderstood(error.to_string()))?;
+    let snapshot = bytes.slice(bytes.len() - unread.len()..bytes.len());
+    Ok(header.map(|header| LogView::from_state(header, snapshot)))
+}
+
+/// Returns the data of the download that `start` requests.
+fn download(node: &mut dyn BackupSource, start: &Question) -> Result<Vec<u8>, ClientError> {
+    match download_pages(node, start, MAX_PAGES_IN_FLIGHT) {
+        // A node that is short of memory drops some responses, but never the only one on a connection.
+        Err(ClientError::Withheld) => download_pages(node, start, 1),
+        result => result,
+    }
+}
+
 /// Starts a download and concatenates its pages. They arrive in order, because a node responds to the requests on a
 /// connection in the order that they were sent.
-fn download_pages(node: &mut dyn BackupSource, max_in_flight: usize) -> Result<Vec<u8>, ClientError> {
-    let download_id = unpack(&node.send_once(Question::Backup.into())?)?;
+fn download_pages(node: &mut dyn BackupSource, start: &Question, max_in_flight: usize) -> Result<Vec<u8>, ClientError> {
+    let download_id = unpack(&send_until_ready(node, start)?)?;
+    let request = Question::BackupPage(download_id);
 
     let mut bytes = Vec::new();
-    // An empty page ends the download. The handler can't return an error, so it leaves any error in `has_more`.
-    let mut has_more = Ok(true);
-    node.send_repeatedly(Question::BackupPage(download_id).into(), max_in_flight, &mut |reply| {
-        has_more = unpack::<Option<Bytes>>(&reply).and_then(|page| {
-            let page = page.ok_or_else(|| ClientError::Refused(DOWNLOAD_DROPPED_ERROR.into()))?;
-            bytes.extend_from_slice(page.as_slice());
-            Ok(!page.is_empty())
-        });
-        matches!(has_more, Ok(true))
-    })?;
+    // Appends a page, and returns whether more follow. An empty page ends the download.
+    let mut append_page = |reply: Reply| {
+        let page = unpack::<Option<Bytes>>(&reply)?;
+        let page = page.ok_or_else(|| ClientError::Refused(DOWNLOAD_DROPPED_ERROR.into()))?;
+        bytes.extend_from_slice(page.as_slice());
+        Ok(!page.is_empty())
+    };
+
+    // Only the first page can take time. The handler can't return an error, so it leaves any error in `has_more`.
+    let mut has_more = append_page(send_until_ready(node, &request)?);
+    if matches!(has_more, Ok(true)) {
+        node.send_repeatedly(request.into(), max_in_flight, &mut |reply| {
+            has_more = append_page(reply);
+            matches!(has_more, Ok(true))
+        })?;
+    }
     has_more.map(|_| bytes)
+}
+
+/// Repeats `question` for as long as the node is busy encoding its state, and returns the first other response.
+fn send_until_ready(node: &mut dyn BackupSource, question: &Question) -> Result<Reply, ClientError> {
+    let deadline = Instant::now() + ENCODING_TIMEOUT;
+    while Instant::now() < deadline {
+        match node.send_once(question.clone().into())? {
+            Reply::Busy => thread::sleep(POLL_INTERVAL),
+            reply => return Ok(reply),
+        }
+    }
+    Err(ClientError::TimedOut)
 }
 
 /// The error for a download that the node has dropped.
 const DOWNLOAD_DROPPED_ERROR: &str = "too many backups are in progress, or this one was idle for too long";
+/// How long to wait before repeating a request to a node that is still encoding its state.
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// How long a node may take to encode its state. This limit only ends the wait for a state machine that hangs.
+const ENCODING_TIMEOUT: Duration = Duration::from_secs(600);
 /// The pipelining limit. This many pages add up to 4 MiB, which is also how much a node buffers for one connection.
 const MAX_PAGES_IN_FLIGHT: usize = 16;
 

@@ -10,6 +10,7 @@
 
 use std::{io, path::Path};
 
+use paxos_kv::{Custom, Machine, Program, StateMachine};
 use paxos_node::{Identity, Store, StoreError};
 use paxos_process::NodeId;
 use paxos_quorums::{Quorums, Rule};
@@ -54,14 +55,17 @@ impl Backup {
             return Err(BackupError::NoMember(node));
         }
 
+        // Keep the deleted and overwritten values in a log of the key-value store off the new node.
+        let mut executed = None;
+        if summary.machine.is_none() && !self.content.entries.is_empty() {
+            executed = Some(self.content.executed::<paxos_kv::Store>(Machine::into_restored_snapshot)?);
+        }
+        let content = executed.as_ref().unwrap_or(&self.content);
+
         let node_identity = identity(&protocol_id(protocol, summary.machine.as_deref()), node, cluster, quorums);
         match protocol {
-            Protocol::Multi => {
-                self.seed().create(directory, node_identity, members, MultiRecord::initial_log(&self.content))
-            }
-            Protocol::Raft => {
-                self.seed().create(directory, node_identity, members, RaftRecord::initial_log(&self.content))
-            }
+            Protocol::Multi => self.seed().create(directory, node_identity, members, MultiRecord::initial_log(content)),
+            Protocol::Raft => self.seed().create(directory, node_identity, members, RaftRecord::initial_log(content)),
             _ => return Err(BackupError::Protocol),
         }?;
 
@@ -116,6 +120,18 @@ impl Backup {
         // Pass on a `BackupError` from `restore_node` unchanged, and report any other failure as a write error.
         let as_write_error = |error| BackupError::Write(directory.to_owned(), io::Error::other(format!("{error:#}")));
         result.map_err(|error| error.downcast().unwrap_or_else(as_write_error))
+    }
+
+    /// Executes any log and erases any stored responses in a backup of the custom state machine `M`, so that a restore
+    /// doesn't copy deleted and overwritten values. The checksum stays the same, and with it the new cluster's ID.
+    ///
+    /// If `M` can't execute the log, the backup is left as it is. The restored node then reports the problem.
+    pub(crate) fn execute_log<M: StateMachine>(&mut self) {
+        if self.content.check_types(&Program::of::<M>()).is_ok()
+            && let Ok(content) = self.content.executed::<Custom<M>>(Machine::into_restored_snapshot)
+        {
+            self.content = content;
+        }
     }
 
     /// Rejects a backup of the coordination service (`paxos-etcd`) unless it was built by [`prepared`](Self::prepared).

@@ -27,8 +27,8 @@ pub struct Summary {
     pub slots: u64,
     /// Whether the backup is guaranteed to include every write that was acknowledged before the backup started.
     pub is_complete: bool,
-    /// The number of slots at the end of the backup that the node didn't know to be chosen. A restore executes them
-    /// anyway.
+    /// The number of slots at the end of the backup that the node didn't know to be chosen. The backup includes
+    /// their writes anyway.
     pub unconfirmed: u64,
     /// The number of votes that were omitted from the backup because the node had no value for an earlier slot.
     pub left_out: u64,
@@ -60,7 +60,7 @@ impl fmt::Display for Summary {
         if *unconfirmed > 0 {
             write!(
                 f,
-                "\n{node} did not know whether its entries from slot {} onwards were chosen. A restore will execute \
+                "\n{node} did not know whether its entries from slot {} onwards were chosen. The backup includes \
                  them, although some may never have been acknowledged.",
                 slots.saturating_sub(*unconfirmed)
             )?;

@@ -1,4 +1,9 @@
 //! Takes a backup from a running cluster, a single running node, or the data directory of a stopped node.
+//!
+//! A node's log and snapshot hold deleted and overwritten values, so a backup is a new snapshot of the current state.
+//! Writing that snapshot takes the state machine's code. This crate has the code of the key-value store, and executes
+//! its log itself. For any other state machine, a running node writes the snapshot, and the log of a stopped node is
+//! executed only if the caller supplies the code.
 
 use std::{
     fmt::Display,
@@ -7,16 +12,17 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-use paxos_kv::{Ask, Failure, Query, Reply, client::Config};
+use paxos_kv::{Ask, Custom, Failure, Program, Query, Reply, StateMachine, client::Config};
 use paxos_messages::{Bytes, Slot};
 use paxos_node::{Address, Client, ClientError, OldCopy, Store};
 use paxos_process::NodeId;
 
 use super::{
     content::{BackupRecord, LogView, MultiRecord, RaftRecord},
+    draft::{Draft, Origin, Scope},
     error::BackupError,
     file::Backup,
-    receive::{BackupSource, RemoteNode, receive_records},
+    receive::{BackupSource, RemoteNode, receive_records, receive_state},
     summary::Summary,
 };
 use crate::{
@@ -39,6 +45,49 @@ impl Backup {
     /// Fails if the store doesn't support backups or if no leader sends its data. If the cluster has no quorum, use
     /// [`of_node`](Self::of_node) instead.
     pub fn of_cluster(config: &Config) -> Result<Self, BackupError> {
+        Draft::of_cluster(config, Scope::State)?.finish()
+    }
+
+    /// Takes a backup from one running node. This doesn't need a quorum, so acknowledged writes may be missing.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the store doesn't support backups, or if the node isn't a member, has no data or doesn't send it.
+    pub fn of_node(config: &Config, node: NodeId) -> Result<Self, BackupError> {
+        Draft::of_node(config, node, Scope::State)?.finish()
+    }
+
+    /// Takes a backup of the key-value store from the data directory of a stopped node, without modifying the
+    /// directory. Acknowledged writes may be missing.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the store doesn't support backups, if the node is running, or if its log is missing, empty or damaged.
+    /// Also fails for a custom state machine, which needs [`of_directory_with`](Self::of_directory_with).
+    pub fn of_directory(directory: impl AsRef<Path>) -> Result<Self, BackupError> {
+        Draft::of_directory(directory.as_ref(), Scope::State)?.finish()
+    }
+
+    /// Like [`of_directory`](Self::of_directory), but for a node that runs your own state machine `M`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the node is running, if its log is missing, empty or damaged, or if `M` can't execute that log.
+    pub fn of_directory_with<M: StateMachine>(directory: impl AsRef<Path>) -> Result<Self, BackupError> {
+        let mut draft = Draft::of_directory(directory.as_ref(), Scope::State)?;
+        if draft.summary.machine.as_deref() != Some(M::NAME) {
+            return Err(BackupError::NeedsCode(draft.summary.machine));
+        }
+
+        draft.content.check_types(&Program::of::<M>())?;
+        draft.execute_log::<Custom<M>>()?;
+        draft.finish()
+    }
+}
+
+impl Draft {
+    /// Fetches the data for [`Backup::of_cluster`].
+    pub(crate) fn of_cluster(config: &Config, scope: Scope) -> Result<Self, BackupError> {
         let mut config = config.clone();
         let deadline = Instant::now() + config.deadline;
         let mut previous_failure = None;
@@ -54,7 +103,7 @@ impl Backup {
                 None => no_leader_error(inspections),
                 Some(Err(error)) => error,
                 Some(Ok((client, confirmed_slot))) => {
-                    match Self::download_over_network(&config, client, Completeness::Complete(confirmed_slot)) {
+                    match Self::download_over_network(&config, client, Completeness::Complete(confirmed_slot), scope) {
                         Err(error @ BackupError::Unanswered(..)) if Instant::now() + RETRY_DELAY < deadline => error,
                         result => return result,
                     }
@@ -71,12 +120,8 @@ impl Backup {
         }
     }
 
-    /// Takes a backup from one running node. This doesn't need a quorum, so acknowledged writes may be missing.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the store doesn't support backups, or if the node isn't a member, has no data or doesn't send it.
-    pub fn of_node(config: &Config, node: NodeId) -> Result<Self, BackupError> {
+    /// Fetches the data for [`Backup::of_node`].
+    pub(crate) fn of_node(config: &Config, node: NodeId, scope: Scope) -> Result<Self, BackupError> {
         let mut config = config.clone();
         // If the node isn't configured, discover the other members, which adds them to `config`.
         if !config.nodes.contains_key(&node) {
@@ -94,21 +139,15 @@ impl Backup {
         let client = bind_result
             .and_then(|()| inspect::connect(&config, node, deadline))
             .map_err(|error| BackupError::Unanswered(node, error))?;
-        Self::download_over_network(&config, client, Completeness::Unknown)
+        Self::download_over_network(&config, client, Completeness::Unknown, scope)
     }
 
-    /// Takes a backup from the data directory of a stopped node, without modifying the directory. Acknowledged writes
-    /// may be missing.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the store doesn't support backups, if the node is running, or if its log is missing, empty or damaged.
-    pub fn of_directory(directory: impl AsRef<Path>) -> Result<Self, BackupError> {
+    /// Reads the data for [`Backup::of_directory`].
+    pub(crate) fn of_directory(directory: &Path, scope: Scope) -> Result<Self, BackupError> {
         fn replay<R: BackupRecord>(directory: &Path, node: NodeId) -> Result<LogView, BackupError> {
             Ok(LogView::from_checkpoint(R::replay_to_checkpoint(node, Store::read(directory)?)))
         }
 
-        let directory = directory.as_ref();
         if matches!(directory.join("wal").try_exists(), Ok(false)) {
             return Err(BackupError::NoLog(directory.to_owned()));
         }
@@ -120,7 +159,7 @@ impl Backup {
         let mut view = replay_log(directory, identity.node)?;
         view.content.program = programs::last_program(directory, identity.node);
         view.is_behind |= OldCopy::check(directory).is_err(); // whether the data is known to have been rolled back
-        Self::from_log_view(summary, view)
+        Self::from_log_view(summary, view, Origin::Directory, scope)
     }
 
     /// Like [`download`](Self::download), but sends the requests over the network through `client`.
@@ -128,10 +167,23 @@ impl Backup {
         config: &Config,
         client: OperatorClient,
         completeness: Completeness,
+        scope: Scope,
     ) -> Result<Self, BackupError> {
         let node = client.node();
-        let mut connection = RemoteNode { client, response_timeout: config.deadline };
-        Self::download(&config.cluster, node, completeness, &mut connection)
+        let download = |client, scope| {
+            let mut connection = RemoteNode { client, response_timeout: config.deadline };
+            Self::download(&config.cluster, node, completeness, scope, &mut connection)
+        };
+
+        match download(client, scope) {
+            // During a rolling upgrade, the node may only be able to send its log. It has closed the connection.
+            Err(BackupError::Outdated(_)) if scope == Scope::State => {
+                let client = inspect::connect(config, node, Instant::now() + config.deadline)
+                    .map_err(|error| BackupError::Unanswered(node, error))?;
+                Ok(Self { scope, ..download(client, Scope::Log)? })
+            }
+            result => result,
+        }
     }
 
     /// Downloads a backup from `node`, sending all requests through `connection`.
@@ -139,6 +191,7 @@ impl Backup {
         cluster: &str,
         node: NodeId,
         completeness: Completeness,
+        scope: Scope,
         connection: &mut dyn BackupSource,
     ) -> Result<Self, BackupError> {
         let to_backup_error = |error| match error {
@@ -171,12 +224,15 @@ impl Backup {
         // Fetch the pages last, because decoding a large backup takes seconds and the node closes idle connections.
         let program =
             connection.send_once(Question::Program.into()).and_then(|reply| unpack(&reply)).map_err(to_backup_error)?;
-        let receive_log = if summary.protocol == Protocol::Raft {
-            receive_records::<RaftRecord>
+        let origin = if scope == Scope::State && summary.machine.is_some() { Origin::State } else { Origin::Records };
+        let mut view = if origin == Origin::State {
+            let with_unconfirmed = !summary.is_complete;
+            receive_state(connection, with_unconfirmed).map_err(to_backup_error)?.map_err(BackupError::State)?
+        } else if summary.protocol == Protocol::Raft {
+            receive_records::<RaftRecord>(connection).map_err(to_backup_error)?
         } else {
-            receive_records::<MultiRecord>
+            receive_records::<MultiRecord>(connection).map_err(to_backup_error)?
         };
-        let mut view = receive_log(connection).map_err(to_backup_error)?;
         view.content.program = program;
 
         // A complete backup must contain every slot that the node has applied.
@@ -191,25 +247,7 @@ impl Backup {
 
         view.chosen_below = view.chosen_below.max(status.applied.0);
         view.is_behind |= completeness == Completeness::Behind;
-        Self::from_log_view(summary, view)
-    }
-
-    /// Builds the backup and fills in the rest of `summary`. A complete backup keeps only the chosen entries, whereas
-    /// an incomplete one also keeps the unconfirmed entries that follow them.
-    fn from_log_view(mut summary: Summary, view: LogView) -> Result<Self, BackupError> {
-        let LogView { mut content, chosen_below, entries_after_gap, is_behind, .. } = view;
-        if summary.is_complete {
-            content.entries.truncate(chosen_below.saturating_sub(content.snapshot_end) as usize);
-        } else if content.end() == 0 {
-            return Err(BackupError::Empty(summary.node));
-        } else {
-            summary.left_out = entries_after_gap.len() as u64;
-            summary.is_behind = is_behind;
-        }
-
-        summary.slots = content.end();
-        summary.unconfirmed = content.end().saturating_sub(chosen_below);
-        Self::new(&summary, content)
+        Self::from_log_view(summary, view, origin, scope)
     }
 }
 
@@ -320,7 +358,7 @@ mod tests {
         let is_reported_outdated = |reason: &str| {
             let mut node = |_: WireRequest| Err(ClientError::Dismissed(reason.into()));
             matches!(
-                Backup::download("paxos", NodeId(1), Completeness::Unknown, &mut node),
+                Draft::download("paxos", NodeId(1), Completeness::Unknown, Scope::State, &mut node),
                 Err(BackupError::Outdated(_))
             )
         };

@@ -88,9 +88,11 @@ fn rescue_advice(node: NodeId, data_dir: &Path, protocol: Option<Protocol>, mach
     let save_steps = match protocol {
         Some(protocol) if protocol.has_leader() => {
             let new_cluster_flag = if machine == Some(COORDINATION_MACHINE) { " --new-cluster" } else { "" };
+            // `paxos backup` can't execute the log of a custom state machine, and this node can't start to do so.
+            let log_flag = if machine.is_some_and(|name| name != COORDINATION_MACHINE) { " --include-log" } else { "" };
             format!(
-                "run `paxos backup {node}.backup --data {data_dir}`. Then `paxos restore {node}.backup --cluster \
-                 saved-{node}{new_cluster_flag}` creates a new cluster that contains them\n\
+                "run `paxos backup {node}.backup --data {data_dir}{log_flag}`. Then `paxos restore {node}.backup \
+                 --cluster saved-{node}{new_cluster_flag}` creates a new cluster that contains them\n\
                  help: the other nodes may have acknowledged writes that {node} lacks, so stop the clients and those \
                  nodes, and save each node's data in the same way"
             )

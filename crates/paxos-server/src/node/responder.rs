@@ -146,8 +146,9 @@ impl<P: StoreNode> Answers<P> for Responder {
         Some(match question {
             Question::Readiness => pack(&self.readiness(process.counters(), process.unconfirmed())),
             Question::Counters => pack(&process.counters().map(|status| self.status_for_clients(status))),
-            Question::Backup => pack(&self.downloads.start(process)),
-            Question::BackupPage(id) => pack(&self.downloads.next_page(*id)),
+            Question::Backup => self.downloads.start_records(process),
+            Question::BackupState { with_unconfirmed } => self.downloads.start_state(process, *with_unconfirmed),
+            Question::BackupPage(id) => self.downloads.next_page(*id),
             Question::Reach(calls) => {
                 pack(&self.membership.as_ref().and_then(|membership| membership.reachability.poll_calls(calls)))
             }

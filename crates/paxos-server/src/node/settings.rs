@@ -35,6 +35,8 @@ pub(crate) struct Settings {
     pub(crate) machine: Option<String>,
     /// The versions of the custom state machine that this program supports.
     pub(crate) program: Option<paxos_kv::Program>,
+    /// Executes the log in a backup of the custom state machine, before the backup is restored.
+    pub(crate) execute_backup_log: fn(&mut crate::backup::Backup),
     pub(crate) id: NodeId,
     pub(crate) data_dir: PathBuf,
     pub(crate) cluster: String,
@@ -84,6 +86,7 @@ impl Settings {
             protocol,
             machine: machine.map(str::to_owned),
             program: None,
+            execute_backup_log: |_| (),
             id,
             data_dir: config.data.clone(),
             cluster: config.cluster.clone(),

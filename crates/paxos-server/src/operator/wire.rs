@@ -44,6 +44,8 @@ pub(crate) enum Question {
     Readiness,
     /// Returns an `Option<Status>` without the digest.
     Counters,
+    /// Like `Backup`, but downloads a snapshot of the node's current state. See `backup/node_state.rs`.
+    BackupState { with_unconfirmed: bool },
 }
 
 /// The state machine versions that one node reports.

@@ -18,6 +18,7 @@ use tracing::warn;
 
 use crate::{
     NodeError,
+    backup::Backup,
     data::{markers, members_file::MembersFile},
     node::target::advice_for,
     node::{recording, settings::Settings},
@@ -42,7 +43,9 @@ impl Host {
             return Err(NodeError::Config(problem));
         }
 
-        let host = Self { settings: Settings { program: Some(program), ..self.settings }, ..self };
+        let settings =
+            Settings { program: Some(program), execute_backup_log: Backup::execute_log::<M>, ..self.settings };
+        let host = Self { settings, ..self };
         let result =
             enter_with::<Custom<M, P>, _, _>(host.settings.protocol.world(), &host.settings.process_options(), host);
         result.expect("the settings are valid only if the protocol has a log")

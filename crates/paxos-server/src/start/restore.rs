@@ -37,9 +37,12 @@ pub(super) fn restore_from_backup(settings: &Settings) -> Result<(), NodeError> 
     }
 
     // Restore the backup, provided that it was taken from the same state machine.
-    let result = backup.and_then(|backup| match &backup.summary().machine {
+    let result = backup.and_then(|mut backup| match &backup.summary().machine {
         machine if *machine != settings.machine => Err(BackupError::Machine(machine.clone())),
-        _ => backup.restore(&settings.data_dir, settings.id, &settings.cluster, settings.protocol, &settings.quorums),
+        _ => {
+            (settings.execute_backup_log)(&mut backup);
+            backup.restore(&settings.data_dir, settings.id, &settings.cluster, settings.protocol, &settings.quorums)
+        }
     });
 
     result.map_err(|error| {

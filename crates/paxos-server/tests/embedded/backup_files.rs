@@ -120,14 +120,14 @@ fn a_raft_backup_contains_all_entries_that_were_not_overwritten() {
     let node = node_with_log(Protocol::Raft, records);
     assert_eq!(backup_stats(&node), Stats { keys: 4, unconfirmed: 2, ..Stats::default() });
 
-    // Multi-Paxos restores the entries as chosen, whereas Raft leaves them for its first leader to commit.
-    for (protocol, unconfirmed) in [(Protocol::Multi, 0), (Protocol::Raft, 2)] {
+    // The backup's snapshot includes the unconfirmed entries, so they count as chosen in the new cluster.
+    for protocol in [Protocol::Multi, Protocol::Raft] {
         let restored_node = tempdir().unwrap();
         Backup::of_directory(&node)
             .unwrap()
             .restore(restored_node.path(), NodeId(2), "new", protocol, &three_node_quorums())
             .unwrap();
-        assert_eq!(backup_stats(&restored_node), Stats { keys: 4, unconfirmed, ..Stats::default() });
+        assert_eq!(backup_stats(&restored_node), Stats { keys: 4, ..Stats::default() });
 
         tear_last_record(restored_node.path());
         assert!(

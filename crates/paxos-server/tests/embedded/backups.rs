@@ -99,7 +99,7 @@ async fn a_cluster_restored_from_the_last_survivor_restarts_grows_and_detects_da
         let summary = save_backup.await;
         assert!(!summary.is_complete);
         drop(survivor);
-        assert_eq!(Backup::of_directory(configs[0].data()).unwrap().summary().slots, summary.slots);
+        assert_eq!(Backup::of_directory_with::<Sum>(configs[0].data()).unwrap().summary().slots, summary.slots);
 
         // Restore a three-node cluster from that backup.
         let restored_configs: Vec<_> =

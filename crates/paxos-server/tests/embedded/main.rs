@@ -4,6 +4,7 @@
 mod authentication;
 mod backup_files;
 mod backups;
+mod deleted_values;
 mod follow;
 mod guards;
 mod handle;

@@ -114,7 +114,7 @@ async fn a_node_that_disagrees_with_a_rolled_back_majority_keeps_its_writes_for_
 
     // A backup of n3 still contains the writes that the majority lost.
     let file = dir.path().join("n3.backup");
-    Backup::of_directory(configs[2].data()).unwrap().save(&file).unwrap();
+    Backup::of_directory_with::<Sum>(configs[2].data()).unwrap().save(&file).unwrap();
     let config = Config::on_loopback(dir.path().join("saved"), 1).unwrap().remove(0);
     let restored_nodes = start_all::<Sum>(&[config.cluster("saved").start(Start::FromBackup(file))]).await;
     assert_eq!(restored_nodes[0].read(|sum| sum.0).await.unwrap(), 21);

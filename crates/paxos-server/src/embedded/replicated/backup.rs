@@ -12,7 +12,7 @@ use tokio::{
 
 use super::node::EmbeddedNode;
 use crate::{
-    backup::{Backup, BackupError, Completeness, Summary},
+    backup::{BackupError, Completeness, Draft, Scope, Summary},
     operator::wire::WireRequest,
 };
 
@@ -47,7 +47,7 @@ impl EmbeddedNode {
             reply_receiver.blocking_recv().unwrap_or(Err(ClientError::TimedOut))
         };
         let save_task = spawn_blocking(move || {
-            let backup = Backup::download(&cluster, id, completeness, &mut relay_request)?;
+            let backup = Draft::download(&cluster, id, completeness, Scope::State, &mut relay_request)?.finish()?;
             backup.save(path).map(|()| backup.summary().clone())
         });
 

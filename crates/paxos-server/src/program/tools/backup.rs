@@ -9,6 +9,7 @@ use std::{
     process::{self, ExitCode},
 };
 
+use paxos_kv::State;
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Rule;
 use serde_json::{Value, json};
@@ -23,7 +24,7 @@ use super::{
 };
 use crate::{
     Protocol,
-    backup::{Backup, BackupError},
+    backup::{Backup, BackupError, Draft, Scope},
     cluster::{LocalCluster, MAX_NODES},
     operator::{
         overview::readiness,
@@ -40,9 +41,9 @@ use crate::{
 /// Back up a store from a running cluster or a single node, or verify a backup file
 ///
 /// This works for the key-value store, your own state machines and the coordination service. A backup of a running
-/// cluster contains every write that was acknowledged before the backup started. If too few nodes remain to form a
-/// majority, use --node or --data. The backup then contains only what that node knows, and the command reports what may
-/// be missing.
+/// cluster holds its current state, with every write that was acknowledged before the backup started and without
+/// deleted or overwritten values. If too few nodes remain to form a majority, use --node or --data. The backup then
+/// contains only what that node knows, and the command reports what may be missing.
 #[derive(clap::Args)]
 #[command(after_help = format!("{}.\n\n{SAVE_HELP}", needs_leader("Backups require a leader-based log")))]
 pub struct Save {
@@ -57,6 +58,10 @@ pub struct Save {
     /// Back up a stopped node from this data directory, without contacting the cluster. The directory is not modified
     #[arg(long, value_name = "DIR", conflicts_with = "check")]
     data: Option<PathBuf>,
+    /// Save the node's snapshot and log, with their deleted and overwritten values, instead of the current state. For
+    /// your own state machine, --data requires this
+    #[arg(long, conflicts_with = "check")]
+    include_log: bool,
     /// Only verify and describe the file, without contacting a cluster
     #[arg(long)]
     check: bool,
@@ -142,9 +147,13 @@ const RESTORE_HELP: &str = "Examples:
 Exit code: 0 restored; 2 invalid arguments; 4 the command failed.";
 
 impl Save {
-    /// Whether this command has to be run by `paxos-etcd`, because it checks a backup of the coordination service.
+    /// Whether this command has to be run by `paxos-etcd`, because it checks a backup of the coordination service or
+    /// executes the log of one of its stopped nodes.
     pub fn needs_etcd(&self) -> bool {
-        self.check && self.input.is_for_coordination(&self.file)
+        match &self.data {
+            Some(directory) => !self.include_log && Backup::is_coordination_directory(directory),
+            None => self.check && self.input.is_for_coordination(&self.file),
+        }
     }
 
     /// Takes any bytes that [`needs_etcd`](Self::needs_etcd) has read from a pipe, so that they can be passed on.
@@ -153,22 +162,44 @@ impl Save {
     }
 
     /// Takes a backup and saves it, or with `--check` verifies an existing one by decoding it with `decode`.
-    pub fn run(mut self, decode: Open) -> anyhow::Result<ExitCode> {
+    pub fn run(self, decode: Open) -> anyhow::Result<ExitCode> {
+        self.run_with(decode, Draft::finish)
+    }
+
+    /// Like [`run`](Self::run), for a program that has `S`, the state of the coordination service.
+    pub fn run_for_etcd<S: State>(self, decode: Open) -> anyhow::Result<ExitCode> {
+        self.run_with(decode, |mut draft| {
+            if draft.summary.machine.as_deref() == Some(COORDINATION_MACHINE) {
+                draft.execute_log::<S>()?;
+            }
+            draft.finish()
+        })
+    }
+
+    /// Runs the command. `finish` turns the data that was fetched from a node into a backup.
+    fn run_with(mut self, decode: Open, finish: fn(Draft) -> Result<Backup, BackupError>) -> anyhow::Result<ExitCode> {
         let verified_backup = self.check.then(|| self.input.take(&self.file).and_then(decode));
         let report_error = |error| self.report_error(&error);
         let stream = if self.check { None } else { Stream::open(&self.file).map_err(report_error)? };
 
         // Get the backup from the file that is being checked, a stopped node, a running node or the whole cluster.
+        let scope = if self.include_log { Scope::Log } else { Scope::State };
+        let open_draft = |draft| finish(draft).and_then(with_description);
         let opened = match (verified_backup, &self.data, self.node) {
             (Some(verified_backup), ..) => verified_backup,
-            (None, Some(directory), _) => Backup::of_directory(directory).and_then(with_description),
-            (None, None, Some(node)) => Backup::of_node(&self.target.config()?, node).and_then(with_description),
-            (None, None, None) => Backup::of_cluster(&self.target.config()?).and_then(with_description),
+            (None, Some(directory), _) => Draft::of_directory(directory, scope).and_then(open_draft),
+            (None, None, Some(node)) => Draft::of_node(&self.target.config()?, node, scope).and_then(open_draft),
+            (None, None, None) => Draft::of_cluster(&self.target.config()?, scope).and_then(open_draft),
         };
         let (backup, Description { mut fields, mut text, .. }) = opened.map_err(report_error)?;
         if let Some((staleness_json, staleness_text)) = self.describe_staleness() {
             fields["knows"] = staleness_json;
             text = format!("{text}\n{staleness_text}");
+        }
+        if backup.has_log && !self.check && !self.include_log {
+            let node = backup.summary().node;
+            text =
+                format!("{text}\n{node} runs a version that can only send its log. Upgrade it to leave the log out.");
         }
 
         let headline = if self.check {
@@ -387,18 +418,19 @@ impl Description {
             "cluster": summary.cluster, "node": summary.node.to_string(), "protocol": summary.protocol.name(),
             "machine": summary.machine, "time": summary.time, "slots": summary.slots, "keys": keys, "checksum": checksum,
             "complete": summary.is_complete, "unconfirmed": summary.unconfirmed, "left_out": summary.left_out,
-            "behind": summary.is_behind,
+            "behind": summary.is_behind, "log": backup.has_log,
         });
 
         let keys_text = keys.map(|count| format!("Keys: {}. ", grouped(count))).unwrap_or_default();
-        Ok(Self { fields, text: format!("{summary}\n{keys_text}Checksum: {checksum}"), checksum })
+        let log_text = if backup.has_log { LOG_NOTE } else { "" };
+        Ok(Self { fields, text: format!("{summary}\n{log_text}{keys_text}Checksum: {checksum}"), checksum })
     }
 
     /// Describes a file written by `etcdctl snapshot save`, which doesn't record where it came from.
     pub fn of_etcdctl(checksum: String) -> Self {
         let text = format!(
             "The backup contains the coordination service and was taken with `etcdctl snapshot save`.\nWrites may be \
-             missing if the node that sent it had no leader.\nChecksum: {checksum}"
+             missing if it was sent by a node of version 0.12.2 or earlier that had no leader.\nChecksum: {checksum}"
         );
         Self { fields: json!({ "machine": COORDINATION_MACHINE, "checksum": checksum }), text, checksum }
     }
@@ -415,6 +447,9 @@ impl Description {
         Self { text, ..self }
     }
 }
+
+/// The line that describes a backup with a log.
+const LOG_NOTE: &str = "The file includes the node's log, which may hold deleted and overwritten values.\n";
 
 /// Makes the program exit only on the second Ctrl-C, so that a single press doesn't leave incomplete files behind.
 fn ignore_first_ctrl_c() -> Result<(), ctrlc::Error> {
