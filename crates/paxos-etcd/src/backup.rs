@@ -37,7 +37,7 @@ messages! {
 
 /// Streams a backup to the client, page by page. It reads from a copy of the store, so a compaction can't interrupt it.
 pub(crate) async fn save(node: &NodeHandle, responses: &ResponseSender) -> Result<(), Status> {
-    // `freshness.rs` decides whether the backup needs a leader.
+    // `freshness.rs` decides how long to wait for a leader, whatever the client has asked for.
     let node = &NodeHandle::waiting_for_leader(&node.shared);
     freshness::check(node).await?;
     let _permit = node.shared.backup_permits.try_acquire().map_err(|_| Cause::BackupLimit)?;

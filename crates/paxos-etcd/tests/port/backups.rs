@@ -1,10 +1,13 @@
 //! Tests that a backup or restore reports success only if it is complete.
 
-use std::{fs, io::Write as _, num::NonZeroU64, time::UNIX_EPOCH};
+use std::{fs, io::Write as _, num::NonZeroU64, process::Command, time::UNIX_EPOCH};
 
 use paxos_coordination::{
     Call, Load, Request, Restore,
-    api::{AlarmRequest, CompactionRequest, Empty, KeyValue, LeaseGrantRequest, Member, PutRequest, alarm},
+    api::{
+        AlarmRequest, CompactionRequest, DeleteRangeRequest, Empty, KeyValue, LeaseGrantRequest, Member, PutRequest,
+        alarm,
+    },
 };
 use paxos_kv::{Found, Operation, Outcome, client::blocking::Client};
 use prost::Message as _;
@@ -15,7 +18,7 @@ use crate::{
 };
 
 #[test]
-fn without_a_leader_only_a_node_with_data_serves_a_backup() {
+fn a_node_without_a_leader_rejects_a_backup_and_names_the_alternative() {
     let [empty_node, node_with_data] = [(); 2].map(|()| Node::start_first_of_two());
     let _call = empty_node.start_call(SNAPSHOT_PATH, DEFAULT_HEADER, &Empty {});
 
@@ -24,12 +27,43 @@ fn without_a_leader_only_a_node_with_data_serves_a_backup() {
     node_with_data.call("/etcdserverpb.KV/Put", &PutRequest { key: "key".into(), ..PutRequest::default() });
     drop(peer);
     wait_for_text("RAFT NO LEADER", || http_get(node_with_data.client_address, "/health"));
-    let _call = node_with_data.start_call(SNAPSHOT_PATH, DEFAULT_HEADER, &Empty {});
+    let error = node_with_data.call_expecting_error(SNAPSHOT_PATH, DEFAULT_HEADER, &Empty {});
+    assert!(error.contains("paxos-etcd backup FILE --node 1"), "{error}");
 
-    empty_node.wait_for_metric(r#""FailedPrecondition",grpc_method="Snapshot""#);
-    node_with_data.wait_for_metric(
-        r#""OK",grpc_method="Snapshot",grpc_service="etcdserverpb.Maintenance",grpc_type="server_stream"} 1"#,
-    );
+    for node in [&empty_node, &node_with_data] {
+        node.wait_for_metric(r#""FailedPrecondition",grpc_method="Snapshot""#);
+    }
+    let report = node_with_data.shell(&format!("'{PROGRAM}' backup saved --cluster . --node 1 --deadline 20s"));
+    assert!(report.contains("Acknowledged writes may be missing"), "{report}");
+    assert!(node_with_data.shell(&format!("'{PROGRAM}' backup saved --check")).contains("Keys: 1."));
+}
+
+#[test]
+fn a_backup_holds_the_current_keys_without_their_history() {
+    let node = Node::start_alone();
+    node.wait_until_healthy();
+    for (key, value) in [("password", "deleted-secret"), ("token", "replaced-secret"), ("token", "current-value")] {
+        node.call("/etcdserverpb.KV/Put", &PutRequest { key: key.into(), value: value.into(), ..Default::default() });
+    }
+    node.call("/etcdserverpb.KV/DeleteRange", &DeleteRangeRequest { key: "password".into(), ..Default::default() });
+
+    node.shell(&format!("'{PROGRAM}' backup cluster --cluster . --deadline 20s"));
+    node.shell(&format!("'{PROGRAM}' backup node --cluster . --deadline 20s --node 1"));
+    let Node { directory, process, .. } = node;
+    drop(process);
+    let run = |arguments: &str| {
+        let output = Command::new(PROGRAM).args(arguments.split(' ')).current_dir(&directory).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    };
+    run("backup stopped --data n1");
+
+    for file in ["cluster", "node", "stopped"] {
+        let contents = String::from_utf8_lossy(&fs::read(directory.path().join(file)).unwrap()).into_owned();
+        assert!(contents.contains("current-value"), "{file}");
+        assert!(!contents.contains("secret") && !contents.contains("password"), "{file}");
+        assert!(run(&format!("backup {file} --check")).contains("Keys: 1. Leases: 0. Revision: 5."));
+    }
 }
 
 #[test]

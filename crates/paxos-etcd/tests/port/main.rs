@@ -82,11 +82,20 @@ impl Node {
     /// Makes a call that must fail, and returns its error message.
     fn call_expecting_error(&self, path: &str, header: [&str; 2], request: &impl Message) -> String {
         let socket = self.start_call(path, header, request);
-        let (.., mut header_block) =
-            std::iter::repeat_with(|| read_frame(&socket)).find(|(kind, ..)| *kind == HEADERS).unwrap();
-
+        let mut decoder = httlib_hpack::Decoder::default();
         let mut fields = Vec::new();
-        httlib_hpack::Decoder::default().decode(&mut header_block, &mut fields).unwrap();
+
+        // A streaming call sends its headers first, and the error in its trailers.
+        loop {
+            let (kind, flags, _, mut payload) = read_frame(&socket);
+            if kind == HEADERS {
+                decoder.decode(&mut payload, &mut fields).unwrap();
+                if flags & END_STREAM != 0 {
+                    break;
+                }
+            }
+        }
+
         let (_, message, _) =
             fields.into_iter().find(|(name, ..)| name == b"grpc-message").expect("the call has failed");
         String::from_utf8(message).unwrap()
