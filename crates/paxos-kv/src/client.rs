@@ -74,6 +74,7 @@ mod session;
 mod slots;
 mod survey;
 mod timeouts;
+mod type_check;
 
 use std::{
     boxed::Box,
@@ -94,6 +95,7 @@ use self::{
     leader::{FinalReply, Router},
     link::{Link, LocalNode},
     session::Session,
+    type_check::ClientTypes,
 };
 pub use self::{link::AskOwn, members::ChangeError, runtime::Runtime};
 use crate::{Ask, Failure, Found, Operation, Outcome, Page, Query, Reply, Status, Written};
@@ -234,7 +236,12 @@ impl Client {
     }
 
     async fn read(&self, request: Ask) -> Result<Found, Error> {
-        match self.0.router.send(&request, Instant::now() + self.0.timeout).await?.reply {
+        self.read_with_types(request, None).await
+    }
+
+    /// Sends a read. `types` is given if the query is for a custom state machine.
+    async fn read_with_types(&self, request: Ask, types: Option<ClientTypes>) -> Result<Found, Error> {
+        match self.0.router.send_with_types(&request, types, Instant::now() + self.0.timeout).await?.reply {
             Reply::Found(found) => Ok(found),
             Reply::Failed(failure) => Err(Error::Failed(failure)),
             _ => Err(Error::unexpected_response()),
@@ -310,11 +317,16 @@ impl Client {
     /// - [`Error::Unknown`]: the operation may have been executed, or may still be executed. The outcome is also
     ///   unknown if you drop the future.
     pub async fn execute(&self, operation: Operation) -> Result<Outcome, Error> {
-        self.execute_at_leader(operation).await.map(|(outcome, ..)| outcome)
+        self.execute_at_leader(operation, None).await.map(|(outcome, ..)| outcome)
     }
 
-    /// Like [`execute`](Self::execute), but also returns the node that responded and the link to that node.
-    async fn execute_at_leader(&self, operation: Operation) -> Result<(Outcome, NodeId, Link), Error> {
+    /// Like [`execute`](Self::execute), but also returns the node that responded and the link to that node. `types`
+    /// is given if the operation is for a custom state machine.
+    async fn execute_at_leader(
+        &self,
+        operation: Operation,
+        types: Option<ClientTypes>,
+    ) -> Result<(Outcome, NodeId, Link), Error> {
         let SharedState { timeout, router, session } = &*self.0;
         let deadline = Instant::now() + *timeout;
         let caller = session.join_queue(&operation);
@@ -325,7 +337,7 @@ impl Client {
             let permit = caller.acquire_permit(router, *timeout, deadline).await?;
             let request = Ask::Execute(permit.command(operation.clone()));
             let Some(FinalReply { reply, may_have_executed, node, link }) =
-                router.send_in_era(Some(permit.era()), &request, deadline).await?
+                router.send_in_era(Some(permit.era()), &request, types, deadline).await?
             else {
                 // The cluster was replaced before the operation had any effect, so retry in a new session.
                 caller.on_session_expired();

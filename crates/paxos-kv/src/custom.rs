@@ -19,6 +19,8 @@ mod erased;
 mod survey;
 mod switching;
 
+#[cfg(feature = "client")]
+mod client_types;
 mod layout;
 mod program;
 
@@ -28,6 +30,8 @@ use core::{any::TypeId, marker::PhantomData, ops::Range};
 use paxos_codec::decode;
 use paxos_messages::{Ballot, Bytes};
 
+#[cfg(feature = "client")]
+pub(crate) use client_types::TypeConflicts;
 #[cfg(feature = "client")]
 pub(crate) use encoding::NO_FIELD_NAMES_HINT;
 pub(crate) use encoding::RejectionQuery;

@@ -9,7 +9,7 @@ use paxos_codec::decode;
 use paxos_process::NodeId;
 use serde::{Serialize, de::DeserializeOwned};
 
-use super::{Client, Error, Slot, link::Link};
+use super::{Client, Error, Slot, link::Link, type_check::ClientTypes};
 use crate::{
     Ask, Custom, Failure, Found, Operation, Outcome, Outdated, Reply, StateMachine,
     custom::{NO_FIELD_NAMES_HINT, RejectionQuery},
@@ -23,7 +23,8 @@ impl Client {
     ///
     /// The same as for [`execute`](Self::execute). If the command was executed but its response is longer than 256 KiB,
     /// the error is [`Error::Unknown`]. If some nodes must be upgraded first, [`Error::NotDone`] lists them. That error
-    /// also explains the problem if the command's type can't decode its own encoding.
+    /// also explains the problem if the command's type can't decode its own encoding, or if the nodes define the
+    /// command or the response differently.
     pub async fn apply<M: StateMachine>(&self, command: &M::Command) -> Result<M::Answer, Error> {
         self.try_apply::<M>(command).await?.map_err(outdated_error)
     }
@@ -96,7 +97,8 @@ impl Client {
     ) -> Result<Result<(Outcome, NodeId, Link), Outdated>, Error> {
         let client = self.clone();
         let request = Box::pin(async move {
-            client.send_and_diagnose::<M, _, _>(&operation, || client.execute_at_leader(operation.clone())).await
+            let send = || client.execute_at_leader(operation.clone(), Some(ClientTypes::of::<M>()));
+            client.send_and_diagnose::<M, _, _>(&operation, send).await
         });
 
         match self.0.router.runtime() {
@@ -136,11 +138,12 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// If no response arrives in time, or if the query or its response is longer than 256 KiB.
+    /// If no response arrives in time, if the query or its response is longer than 256 KiB, or if the nodes define one
+    /// of them differently.
     pub async fn ask<M: StateMachine>(&self, query: &M::Query) -> Result<M::Answer, Error> {
         let encoded_query = Custom::<M>::query(query).map_err(Error::Failed)?;
         let operation = Operation::Read(encoded_query.clone());
-        let send = || self.read(Ask::Read(encoded_query.clone()));
+        let send = || self.read_with_types(Ask::Read(encoded_query.clone()), Some(ClientTypes::of::<M>()));
 
         let result = self.send_and_diagnose::<M, _, _>(&operation, send).await;
         let found = check_for_encoding_bug(result, query)?.map_err(outdated_error)?;
@@ -168,7 +171,7 @@ impl Client {
         query: &M::Query,
     ) -> Result<M::Answer, Error> {
         let request = Ask::ReadStale(Custom::<M>::query(query).map_err(Error::Failed)?);
-        match self.send_after_slot(node, slot, &request).await? {
+        match self.send_after_slot(node, slot, &request, ClientTypes::of::<M>()).await? {
             Reply::Found(found) => decode_response(found),
             Reply::Failed(failure) => Err(Error::Failed(failure)),
             _ => Err(Error::unexpected_response()),

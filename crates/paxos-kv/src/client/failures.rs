@@ -19,6 +19,8 @@ pub(super) enum FailureKind {
     TimedOut,
     /// The node isn't the leader. Contains the leader that it knows of, if any.
     NotLeader(Option<NodeId>),
+    /// The node defines the request's types differently, which retrying can't fix.
+    DifferentTypes,
     #[default]
     Other,
 }
@@ -110,7 +112,10 @@ impl FailureLog {
             (FailureKind::NotLeader(Some(leader)), _) => {
                 format!(" {is} not the leader ({it_believes} that {leader} is)")
             }
-            (FailureKind::Tls | FailureKind::Unreachable | FailureKind::Other, reason) => format!(": {reason}"),
+            (
+                FailureKind::Tls | FailureKind::Unreachable | FailureKind::DifferentTypes | FailureKind::Other,
+                reason,
+            ) => format!(": {reason}"),
         }
     }
 }

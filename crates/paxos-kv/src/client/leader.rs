@@ -5,6 +5,7 @@
 //! ends if another cluster replaces that one.
 
 use std::{
+    boxed::Box,
     collections::{BTreeMap, hash_map::RandomState},
     format,
     hash::BuildHasher,
@@ -33,6 +34,7 @@ use super::{
     runtime::Runtime,
     survey::ConnectTimeouts,
     timeouts::AdaptiveTimeouts,
+    type_check::{ClientTypes, TypeChecks},
 };
 use crate::{Ask, Command, Reply};
 
@@ -48,6 +50,7 @@ pub(super) struct Router {
     refresh_task: Mutex<Option<JoinHandle<()>>>,
     /// The most recent handshake mismatch for which a connection was rejected.
     last_mismatch: Mutex<Option<Mismatch>>,
+    type_checks: TypeChecks,
 }
 
 /// A response that ends the retries.
@@ -84,6 +87,7 @@ impl Router {
             search,
             refresh_task: Mutex::default(),
             last_mismatch: Mutex::default(),
+            type_checks: TypeChecks::default(),
         }
     }
 
@@ -127,15 +131,26 @@ impl Router {
 
     /// Sends a request to one node after another, until one gives a final response or the deadline passes.
     pub(super) async fn send(self: &Arc<Self>, request: &Ask, deadline: Instant) -> Result<FinalReply, Error> {
-        Ok(self.send_in_era(None, request, deadline).await?.expect("only an era can end"))
+        self.send_with_types(request, None, deadline).await
     }
 
-    /// Like [`send`](Self::send), but if `era` is given, the request must never reach the cluster of another era.
-    /// Returns `None` if the era has ended and the request had no effect.
+    /// Like [`send`](Self::send), but if `types` is given, fails rather than let a node misread the request.
+    pub(super) async fn send_with_types(
+        self: &Arc<Self>,
+        request: &Ask,
+        types: Option<ClientTypes>,
+        deadline: Instant,
+    ) -> Result<FinalReply, Error> {
+        Ok(self.send_in_era(None, request, types, deadline).await?.expect("only an era can end"))
+    }
+
+    /// Like [`send_with_types`](Self::send_with_types), but if `era` is given, the request must never reach the cluster
+    /// of another era. Returns `None` if the era has ended and the request had no effect.
     pub(super) async fn send_in_era(
         self: &Arc<Self>,
         era: Option<Era>,
         request: &Ask,
+        types: Option<ClientTypes>,
         deadline: Instant,
     ) -> Result<Option<FinalReply>, Error> {
         // Start the refresh task, or restart it if it has stopped.
@@ -164,6 +179,10 @@ impl Router {
                 WriteAction::ReportUnknown => return Err(Error::Unknown(CLUSTER_REPLACED_ERROR.into())),
             }
 
+            let link = match (link, types) {
+                (Ok(link), Some(types)) => self.check_types(node, &link, request, types, deadline).await.map(|()| link),
+                (link, _) => link,
+            };
             let failure = match link {
                 Ok(link) => match self.attempt_on_link(node, &link, request, deadline).await {
                     Ok(reply) => {
@@ -183,6 +202,10 @@ impl Router {
             }
             if !failure.is_busy {
                 self.search().on_failure(node, failure.leader_hint, self.connections.nodes());
+            }
+
+            if failure.kind == FailureKind::DifferentTypes {
+                return Err(if may_have_executed { Error::Unknown(failure.reason) } else { failure.into_error(node) });
             }
 
             // Record the failure for the error message.
@@ -240,6 +263,41 @@ impl Router {
             Ask::Change(_) if failure.may_have_executed => Error::Unknown(failure.reason),
             _ => failure.into_error(node),
         })
+    }
+
+    /// Checks that `node` would read `request` as `types` define it, and that the same holds for its response.
+    pub(super) async fn check_types_on_link(
+        &self,
+        node: NodeId,
+        link: &Link,
+        request: &Ask,
+        types: ClientTypes,
+        deadline: Instant,
+    ) -> Result<(), Error> {
+        self.check_types(node, link, request, types, deadline).await.map_err(|failure| failure.into_error(node))
+    }
+
+    /// Like [`check_types_on_link`](Self::check_types_on_link), as part of an attempt. The first check on a connection
+    /// fetches the node's program.
+    async fn check_types(
+        &self,
+        node: NodeId,
+        link: &Link,
+        request: &Ask,
+        types: ClientTypes,
+        deadline: Instant,
+    ) -> Result<(), FailedAttempt> {
+        let conflicts = if let Some(conflicts) = self.type_checks.find(node, link, types) {
+            conflicts
+        } else {
+            // The box keeps this rare step out of every request's future.
+            let reply = Box::pin(self.attempt_on_link(node, link, &types.program_request(), deadline)).await;
+            let reply = reply.map_err(|failure| FailedAttempt { may_have_executed: false, ..failure })?;
+            self.type_checks.compare(node, link, types, reply).map_err(|reason| FailedAttempt::new(&reason))?
+        };
+
+        let Some(difference) = conflicts.affecting(request) else { return Ok(()) };
+        Err(FailedAttempt { kind: FailureKind::DifferentTypes, ..FailedAttempt::new(&types.explain(&difference)) })
     }
 
     fn timeouts(&self) -> MutexGuard<'_, AdaptiveTimeouts> {
@@ -342,13 +400,7 @@ impl Router {
             self.connections.update_members(report, link.era());
         }
 
-        let failure = |reason: &str| FailedAttempt {
-            reason: reason.into(),
-            kind: FailureKind::Other,
-            may_have_executed: false,
-            leader_hint: None,
-            is_busy: false,
-        };
+        let failure = FailedAttempt::new;
         match reply {
             Reply::NotLeader { leader } => Err(FailedAttempt {
                 leader_hint: leader,
@@ -375,6 +427,17 @@ impl Router {
 }
 
 impl FailedAttempt {
+    /// Creates a failure after which the request has had no effect.
+    fn new(reason: &str) -> Self {
+        Self {
+            reason: reason.into(),
+            kind: FailureKind::Other,
+            may_have_executed: false,
+            leader_hint: None,
+            is_busy: false,
+        }
+    }
+
     fn into_error(self, node: NodeId) -> Error {
         Error::NotDone(format!("{node}: {}", self.reason))
     }

@@ -10,7 +10,7 @@ use paxos_messages::{Bytes, Slot};
 use paxos_process::NodeId;
 use tokio::time::{Instant, sleep};
 
-use super::{Client, Error, leader::FinalReply, link::Link};
+use super::{Client, Error, leader::FinalReply, link::Link, type_check::ClientTypes};
 use crate::{Ask, Query, Reply};
 
 impl Client {
@@ -47,11 +47,18 @@ impl Client {
         if link.era() == self.0.router.era() { Ok(slot) } else { Err(Error::Unknown(CLUSTER_REPLACED_ERROR.into())) }
     }
 
-    /// Sends a request to `node` once it has applied all slots below `slot`.
-    pub(super) async fn send_after_slot(&self, node: NodeId, slot: Slot, request: &Ask) -> Result<Reply, Error> {
+    /// Sends a request that was encoded with `types` to `node`, once that node has applied all slots below `slot`.
+    pub(super) async fn send_after_slot(
+        &self,
+        node: NodeId,
+        slot: Slot,
+        request: &Ask,
+        types: ClientTypes,
+    ) -> Result<Reply, Error> {
         let router = &self.0.router;
         let deadline = Instant::now() + self.0.timeout;
         let link = router.link_to(node, deadline).await?;
+        router.check_types_on_link(node, &link, request, types, deadline).await?;
 
         // Slot 0 means that any state will do, so it needs no status request.
         while slot > Slot(0) && self.first_unapplied_slot(node, &link, deadline).await? < slot {

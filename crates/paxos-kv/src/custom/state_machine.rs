@@ -63,6 +63,8 @@ use super::erased::Upgrade;
 /// - To change the state or the effect of a command, keep the old type, raise [`VERSION`](Self::VERSION) in the new
 ///   one, and implement [`upgrade`](Self::upgrade). Then upgrade the nodes one at a time.
 /// - Commands, queries and responses may only gain new variants, at the end of their enums.
+/// - You can rename a field or a variant without a new version, but you can't move it or change its type. Nodes and
+///   clients compare their types to detect such a change.
 /// - Within a version, a command must always have the same effect and the same response, including the text of any
 ///   error.
 pub trait StateMachine: Value + Default + Serialize + DeserializeOwned + Send + Sync + 'static {

@@ -19,8 +19,8 @@ use crate::Request;
 /// version and never leaves it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Survey {
-    /// Whether all programs are equal. This is encoded as the first byte, so that the rest usually doesn't have to be
-    /// decoded.
+    /// Whether all programs have the same commands. This is encoded as the first byte, so that the rest usually doesn't
+    /// have to be decoded.
     is_uniform: bool,
     /// The node that took the survey.
     node: NodeId,
@@ -34,7 +34,9 @@ impl Survey {
     /// lists the members that have just reported theirs.
     #[must_use]
     pub fn new(node: NodeId, programs: BTreeMap<NodeId, Program>, answered: NodeSet) -> Self {
-        let is_uniform = programs.values().all(|program| Some(program) == programs.get(&node));
+        let is_uniform = programs
+            .get(&node)
+            .is_some_and(|own_program| programs.values().all(|program| own_program.has_same_commands(program)));
         Self { is_uniform, node, programs, answered }
     }
 
@@ -48,7 +50,8 @@ impl Survey {
         decode_long(bytes).ok()
     }
 
-    /// Whether all programs in an encoded survey are equal, without decoding it. An empty slice counts as uniform.
+    /// Whether all programs in an encoded survey have the same commands, without decoding it. An empty slice counts as
+    /// uniform.
     pub(super) fn is_uniform(bytes: &[u8]) -> bool {
         bytes.first() != Some(&0)
     }
@@ -57,6 +60,18 @@ impl Survey {
     #[must_use]
     pub fn oldest(&self) -> u32 {
         self.programs.values().map(Program::version).min().unwrap_or(1)
+    }
+
+    /// Returns one of the peers that read the log differently from this node, if most of the members do. This node must
+    /// then stop. Only peers that have just responded count, and only the versions up to `in_effect`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn overruling_peer(&self, in_effect: u32) -> Option<NodeId> {
+        let own_program = self.programs.get(&self.node)?;
+        let peers = self.nodes_where(|node, program| {
+            self.answered.contains(node) && own_program.conflict_up_to(in_effect, program).is_some()
+        });
+        if 2 * peers.len() > self.programs.len() { peers.iter().next() } else { None }
     }
 
     /// Returns the version switch that a leader may propose, if any. All members must have responded, because a silent

@@ -4,6 +4,7 @@
 mod cluster;
 mod custom;
 mod guards;
+mod layouts;
 mod machine;
 mod map;
 mod members;

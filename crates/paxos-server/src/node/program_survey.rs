@@ -5,13 +5,17 @@
 //! A peer can change its program only by restarting, so it is queried once per connection. The last known programs are
 //! stored in the data directory. This lets a node remember the program of a peer that is down, as well as the program
 //! that wrote its own data.
+//!
+//! A node must not apply the log with types other than those that wrote it. At startup, a node with data compares its
+//! program with the stored one, and a node without data compares it with those of the peers that respond. The peers may
+//! be down at that time, so a running node also stops if most of the members turn out to have other types.
 
 use std::{
     collections::BTreeMap,
     io,
     path::{Path, PathBuf},
     sync::{
-        Arc, Mutex,
+        Arc, Mutex, OnceLock,
         mpsc::{self, RecvTimeoutError, Sender},
     },
     time::{Duration, Instant},
@@ -28,7 +32,7 @@ use crate::{
     data::programs::{PROGRAMS_FILE, Programs, load_programs, save_programs},
     node::{owner::StoreHandle, settings::Settings},
     operator::wire::{Question, Versions, WireRequest, unpack},
-    os::threads::spawn,
+    os::threads::{map_in_parallel, spawn},
 };
 
 /// What one node knows about the programs that the cluster's members run.
@@ -45,6 +49,8 @@ pub(crate) struct ProgramSurvey {
     programs: Programs,
     /// For each peer, the number of the connection on which it last reported its program.
     surveyed_connections: BTreeMap<NodeId, u64>,
+    /// Set if the survey stops the node.
+    failure: Arc<OnceLock<NodeError>>,
 }
 
 /// Stops the survey when dropped. The survey's thread won't write the file after that.
@@ -68,7 +74,7 @@ impl ProgramSurvey {
     /// A new node assumes that unknown peers run the same program as it does. If the node has records but no stored
     /// programs, its data was written by a version of the library that had no versioning.
     ///
-    /// Fails if this node's program would misread the existing data.
+    /// Fails if this node's program would misread its own data or, if it has none, the log of its peers.
     pub(crate) fn new(settings: &Settings, has_records: bool) -> Result<Option<Self>, NodeError> {
         let Some(program) = &settings.program else { return Ok(None) };
         let node = settings.id;
@@ -76,11 +82,11 @@ impl ProgramSurvey {
         let peers = settings.peers.clone();
 
         let mut programs = load_programs(&programs_file);
-        if let Some(conflict) = programs.get(&node).and_then(|previous| program.conflict(previous)) {
+        if has_records && let Some(conflict) = programs.get(&node).and_then(|previous| program.conflict(previous)) {
             return Err(NodeError::ForeignData(format!(
                 "this program is incompatible with the data of {node}: {conflict}\n\
-                 help: if it fixes a program that couldn't run or couldn't save its state, or a version that never \
-                 took effect, delete {} and start the node again",
+                 help: undo the change. Only if it fixes a program that couldn't run or couldn't save its state, or a \
+                 version that never took effect, delete {} and start the node again",
                 programs_file.display()
             )));
         }
@@ -89,6 +95,13 @@ impl ProgramSurvey {
             programs.extend(peers.keys().map(|peer| (*peer, Program::default())));
         }
         programs.insert(node, program.clone());
+
+        if !has_records {
+            check_against_peers(settings, program)?;
+            // Store the program before the log gets its first record, so that no data exists without it.
+            save_programs(&programs_file, &programs)
+                .map_err(|error| NodeError::Disk(format!("cannot write {}: {error}", programs_file.display())))?;
+        }
 
         let stored_members = settings.members_file.iter().flat_map(|file| file.peers.keys().copied()).collect();
         let cluster = settings.cluster.clone();
@@ -102,13 +115,20 @@ impl ProgramSurvey {
             programs_file,
             programs,
             surveyed_connections: BTreeMap::new(),
+            failure: Arc::default(),
         }))
+    }
+
+    /// Returns the cell that receives the reason if the survey stops the node.
+    pub(crate) fn failure(&self) -> Arc<OnceLock<NodeError>> {
+        Arc::clone(&self.failure)
     }
 
     /// Starts the survey on a new thread. `roster` is `None` if the protocol doesn't support membership changes.
     pub(crate) fn start(mut self, roster: Option<Roster>, store: Arc<dyn StoreHandle>) -> io::Result<SurveyThread> {
         let stats = store.stats().clone();
-        let submit = move |request| store.submit(request).ok();
+        let submitter = Arc::clone(&store);
+        let submit = move |request| submitter.submit(request).ok();
         let initial_members: NodeSet = self.peers.keys().copied().chain([self.node]).collect();
 
         // Until the first survey, the service assumes that all members run its own program. The members known here may
@@ -147,10 +167,15 @@ impl ProgramSurvey {
                 let remaining_members = self.stored_members.intersection(stats.counts().peers.into_keys().collect());
                 let surveyed_members = members.unwrap_or(initial_members).union(remaining_members);
                 let survey = self.build_survey(surveyed_members, self.responders(&stats));
+                let overruling_peer = survey.overruling_peer(in_effect);
 
                 // A proposal to switch to the next version may be lost, so resend the survey to retry it.
                 if last_survey.as_ref() != Some(&survey) || in_effect < survey.oldest() {
                     last_survey = submit(WireRequest::Survey(Box::new(survey.clone()))).map(|_| survey);
+                }
+
+                if let Some(peer) = overruling_peer {
+                    self.concede_to(peer);
                 }
 
                 // Save any changes to the programs, unless the survey has been stopped in the meantime.
@@ -160,10 +185,28 @@ impl ProgramSurvey {
                         self.save(path);
                     }
                 }
+
+                if overruling_peer.is_some() {
+                    return store.stop();
+                }
             }
         })?;
 
         Ok(thread)
+    }
+
+    /// Sets the error with which the node stops because most members, including `peer`, have other types. The log was
+    /// written with their types, so these become the stored ones, and the next start rejects the current program.
+    fn concede_to(&mut self, peer: NodeId) {
+        let peer_program = self.programs[&peer].clone();
+        let conflict = self.programs[&self.node].conflict(&peer_program).unwrap_or_default();
+        self.programs.insert(self.node, peer_program);
+
+        let _ = self.failure.set(NodeError::ForeignData(format!(
+            "this program is incompatible with that of most members, including {peer}: {conflict}\n\
+             help: start {} with the same program as {peer}",
+            self.node
+        )));
     }
 
     /// Builds the survey for the service. Members whose program is unknown are assumed to run this node's program.
@@ -197,17 +240,10 @@ impl ProgramSurvey {
         }
     }
 
-    /// Asks `peer` which program it runs. A peer that is too old to understand the query gets the default program.
+    /// Asks `peer` at its current address which program it runs.
     fn fetch_program(&self, peer: NodeId, roster: Option<&Roster>) -> Option<Program> {
         let address = roster.map_or_else(|| self.peers.get(&peer).cloned(), |roster| roster.address(peer))?;
-        let deadline = Instant::now() + REPLY_TIMEOUT;
-        let connect = |address, deadline| Client::operate(address, &self.cluster, self.key.as_ref(), deadline);
-        let mut client = address.reach(deadline, connect).ok().filter(|client| client.node() == peer)?;
-
-        match client.ask(&WireRequest::from(Question::Program), deadline) {
-            Err(ClientError::Dismissed(_)) => Some(Program::default()),
-            reply => unpack(&reply.ok()?).ok()?,
-        }
+        ask_for_program(peer, &address, &self.cluster, self.key.as_ref(), Instant::now() + REPLY_TIMEOUT)
     }
 
     /// Writes the known programs to `file`. A failure is only logged.
@@ -215,6 +251,42 @@ impl ProgramSurvey {
         if let Err(error) = save_programs(file, &self.programs) {
             warn!(target: "paxos::node", node = %self.node, "cannot write {}: {error}", file.display());
         }
+    }
+}
+
+/// Fails if `program` conflicts with that of any peer that responds in time.
+fn check_against_peers(settings: &Settings, program: &Program) -> Result<(), NodeError> {
+    let node = settings.id;
+    let (addresses, config) = settings.for_client();
+    let peers = addresses.keys().copied().filter(|peer| *peer != node).collect();
+    let deadline = Instant::now() + STARTUP_REPLY_TIMEOUT;
+    let fetch = |peer| ask_for_program(peer, &addresses[&peer], &config.cluster, config.key.as_ref(), deadline);
+
+    for (peer, peer_program) in map_in_parallel(peers, fetch) {
+        if let Some(conflict) = peer_program.and_then(|peer_program| program.conflict(&peer_program)) {
+            return Err(NodeError::ForeignData(format!(
+                "this program is incompatible with that of {peer}: {conflict}\n\
+                 help: start {node} with the same program as {peer}"
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// Asks `peer` which program it runs. A peer that is too old to understand the query gets the default program.
+fn ask_for_program(
+    peer: NodeId,
+    address: &Address,
+    cluster: &str,
+    key: Option<&Key>,
+    deadline: Instant,
+) -> Option<Program> {
+    let connect = |address, deadline| Client::operate(address, cluster, key, deadline);
+    let mut client = address.reach(deadline, connect).ok().filter(|client| client.node() == peer)?;
+
+    match client.ask(&WireRequest::from(Question::Program), deadline) {
+        Err(ClientError::Dismissed(_)) => Some(Program::default()),
+        reply => unpack(&reply.ok()?).ok()?,
     }
 }
 
@@ -227,3 +299,6 @@ fn connections(stats: &Stats) -> impl Iterator<Item = (NodeId, u64)> {
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long to wait for a peer's reply. This allows for the handshake on a slow network.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(6);
+/// How long a node without data waits for its peers' programs. Any peer that is unreachable can delay the start by this
+/// much.
+const STARTUP_REPLY_TIMEOUT: Duration = Duration::from_secs(2);

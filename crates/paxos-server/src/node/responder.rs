@@ -48,6 +48,8 @@ pub(crate) struct Responder {
     pub(crate) sampler: Sampler,
     /// The program that this node runs, or `None` if it has no custom state machine.
     pub(crate) program: Option<Program>,
+    /// The request with which clients ask for `program`.
+    pub(crate) program_request: Option<Ask>,
     /// The cluster's membership, or `None` if the protocol doesn't support membership changes.
     pub(crate) membership: Option<Membership>,
     /// Pending requests about the node itself, by token. Each one is sent to the store as a status request, and
@@ -133,6 +135,7 @@ impl<P: StoreNode> Answers<P> for Responder {
     fn at_once(&mut self, request: &WireRequest, process: &P) -> Option<Reply> {
         let question = match request {
             WireRequest::Question(question) => question,
+            WireRequest::Ask(ask) if self.program_request.as_ref() == Some(ask) => &Question::Program,
             WireRequest::Ask(Ask::Change(next_members)) => {
                 return self.monitor.check_change(process.report()?, next_members);
             }

@@ -13,7 +13,7 @@ use std::{
 use paxos_catalogue::{StoreNode, Tuning, options_for};
 use paxos_host::readiness::ReadinessMeter;
 use paxos_host::start::{RunOutcome, RunPlan};
-use paxos_kv::{AfterSlot, members::Configuration};
+use paxos_kv::{AfterSlot, Program, members::Configuration};
 use paxos_messages::{Timed as _, Timeouts};
 use paxos_node::{Durations, KnownNodes, Leases, NodeData, known_nodes};
 use tracing::warn;
@@ -51,6 +51,7 @@ impl Host {
         // longer counts as new at its next start.
         let known_nodes = open_known_nodes(settings, &run_plan)?;
         let survey = ProgramSurvey::new(settings, !records.is_empty())?;
+        let survey_failure = survey.as_ref().map(ProgramSurvey::failure).unwrap_or_default();
 
         // A Raft node's bookmark is the position up to which its log is known to be chosen.
         let (bookmark_file, saved_bookmark) =
@@ -104,6 +105,9 @@ impl Host {
         let outcome = self.drive(listen_address, hosted, |handle| {
             background_tasks.start(self, run_plan, Arc::new(handle), &responder, survey)
         })?;
+        if let Some(error) = survey_failure.get() {
+            return Err(error.clone());
+        }
         Ok(RunOutcome { contradiction: background_tasks.finish(), ..outcome })
     }
 
@@ -142,6 +146,7 @@ fn build_responder(settings: &Settings, observer: &NodeObserver) -> Responder {
     responder.membership.clone_from(&observer.membership);
     responder.removed_nodes = settings.members_file.as_ref().map(|file| file.removed).unwrap_or_default();
     responder.program.clone_from(&settings.program);
+    responder.program_request = settings.program.as_ref().and(settings.machine.as_deref()).map(Program::request);
     responder
 }
 

@@ -5,6 +5,7 @@ mod authentication;
 mod backup_files;
 mod backups;
 mod deleted_values;
+mod edited_types;
 mod follow;
 mod guards;
 mod handle;
