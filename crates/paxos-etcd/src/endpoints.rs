@@ -136,8 +136,13 @@ async fn respond(monitor: &Monitor, method: &str, target: &str) -> (StatusCode, 
 /// Returns the reason why the node is unhealthy, in etcd's wording, or `None` if it is healthy.
 ///
 /// With `needs_quorum`, the node must pass [`health::probe`]. With `fail_on_alarm`, its store must have no alarm and
-/// must not be full. In any case, the node must report its store's state in time.
+/// must not be full. With either, its state must not have diverged. In any case, the node must report its store's state
+/// in time.
 async fn unhealthy_reason(monitor: &Monitor, needs_quorum: bool, fail_on_alarm: bool) -> Option<String> {
+    if (needs_quorum || fail_on_alarm) && monitor.shared.port.is_suspended() {
+        return Some(format!("the node {}", Obstacle::Diverged));
+    }
+
     if needs_quorum && let Err(status) = health::probe(&NodeHandle::requiring_leader(&monitor.shared)).await {
         // An obstacle is the reason why the node isn't ready. Prefer it to the probe's error.
         return Some(match monitor.shared.obstacle() {

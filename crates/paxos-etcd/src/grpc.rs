@@ -13,6 +13,7 @@ use std::{
 
 use h2::{Reason, RecvStream, SendStream, server::SendResponse};
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, Uri, header::CONTENT_TYPE};
+use paxos_coordination::Error;
 use prost::bytes::Bytes;
 use tokio::{
     select,
@@ -28,7 +29,7 @@ use crate::{
     requests::{Encoding, RequestReader},
     responses::{ResponseSender, UnsentBytes},
     routes,
-    status::{Code, Status},
+    status::{Cause, Code, Status},
 };
 
 /// The state of one call in progress.
@@ -74,6 +75,7 @@ pub(crate) fn spawn_call(
             let mut serve = pin!(async {
                 call.account.check_memory()?;
                 responder.check_not_cancelled()?;
+                call.check_not_suspended()?;
                 match kind {
                     CallKind::ShortUnary => call.serve_short(&mut responder).await,
                     _ if routes::is_endless(call.uri.path()) => {
@@ -155,6 +157,9 @@ impl Call {
         if result.is_err() {
             self.node.flush().await;
         }
+
+        // The response may have come from a diverged state. The call has been executed, so its outcome is unknown.
+        self.check_not_suspended().map_err(|_| Cause::Rejected(Error::TimedOut))?;
         result.flatten()
     }
 
@@ -220,6 +225,7 @@ impl Call {
                 };
                 let Some(response) = response else { return Ok(()) };
                 responder.wait_for_capacity().await?;
+                self.check_not_suspended()?;
                 responder.send(response)?;
             }
         };
@@ -228,6 +234,7 @@ impl Call {
             biased;
             result = send_all => result,
             status = self.wait_for_deadline() => Err(status),
+            status = self.wait_until_suspended() => Err(status),
             never = produce_all => never,
         }
     }
@@ -243,6 +250,27 @@ impl Call {
             biased;
             result = self.node.catch_up_once() => result,
             status = self.node.wait_until_unready() => Err(status),
+        }
+    }
+
+    /// Fails if the node's state has diverged and this call depends on it. As in [`NodeHandle::check_ready`], a client
+    /// that needs a leader gets the error that makes it switch to another node.
+    fn check_not_suspended(&self) -> Result<(), Status> {
+        if !self.node.shared.port.is_suspended() || routes::is_served_while_suspended(self.uri.path()) {
+            return Ok(());
+        }
+
+        let cause = if self.node.needs_leader { Cause::Rejected(Error::NoLeader) } else { Cause::Diverged };
+        Err(cause.into())
+    }
+
+    /// Waits until [`check_not_suspended`](Self::check_not_suspended) fails, and returns its error.
+    async fn wait_until_suspended(&self) -> Status {
+        loop {
+            self.node.shared.suspended_signal.notified().await;
+            if let Err(status) = self.check_not_suspended() {
+                return status;
+            }
         }
     }
 

@@ -38,7 +38,7 @@ use crate::{
 pub(crate) struct NodeHandle {
     pub(crate) shared: Arc<SharedState>,
     /// Whether the client would rather get an error than wait for a leader (etcd's `hasleader` header).
-    needs_leader: bool,
+    pub(crate) needs_leader: bool,
     /// The ID of the client's connection. Handles that the server creates for itself leave it at 0.
     connection_id: u32,
 }

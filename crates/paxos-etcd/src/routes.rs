@@ -159,6 +159,13 @@ pub(crate) const SERVED_BEFORE_CATCH_UP: [&str; 6] = [
     "/etcdserverpb.Cluster/MemberList",
 ];
 
+/// Returns whether a node serves this call even though its state has diverged. An operator needs these calls to inspect
+/// the node, save a backup and replace the node.
+pub(crate) fn is_served_while_suspended(path: &str) -> bool {
+    let services = ["/etcdserverpb.Maintenance/", "/etcdserverpb.Cluster/", "/etcdserverpb.Auth/", "/grpc.health."];
+    services.iter().any(|service| path.starts_with(service))
+}
+
 /// Returns whether a call is a stream that never ends on its own. A backup isn't one, because it does end, and it
 /// decides for itself whether it needs a leader.
 pub(crate) fn is_endless(path: &str) -> bool {

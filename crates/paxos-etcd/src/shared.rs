@@ -52,6 +52,8 @@ pub(crate) struct SharedState {
     unready_ticks: AtomicU32,
     /// Wakes its waiters on every tick at which the node has an [`obstacle`](Self::obstacle).
     pub(crate) unready_signal: Notify,
+    /// Wakes its waiters on every tick at which the node is suspended because its state has diverged.
+    pub(crate) suspended_signal: Notify,
     /// Makes ranges of several pages take turns reading, so that the server handles other calls between any two pages.
     pub(crate) paging_lock: Mutex<()>,
     /// One permit for each long range that holds a copy of the store.
@@ -82,6 +84,7 @@ impl SharedState {
             stage: watch::Sender::default(),
             unready_ticks: AtomicU32::new(0),
             unready_signal: Notify::new(),
+            suspended_signal: Notify::new(),
             paging_lock: Mutex::new(()),
             long_range_permits: Semaphore::new(MAX_CONCURRENT_LONG_RANGES),
             short_range_permits: Semaphore::new(MAX_CONCURRENT_SHORT_RANGES),
@@ -101,6 +104,10 @@ impl SharedState {
 
     /// Updates the node's readiness and returns its [`obstacle`](Self::obstacle). Call this once per tick.
     pub(crate) fn tick(&self) -> Option<Obstacle> {
+        if self.port.is_suspended() {
+            self.suspended_signal.notify_waiters();
+        }
+
         let has_obstacle = self.port.obstacle().is_some();
         let ticks = if has_obstacle { self.unready_ticks.load(Relaxed).saturating_add(1) } else { 0 };
         self.unready_ticks.store(ticks, Relaxed);

@@ -75,6 +75,7 @@ pub(crate) async fn open_port(shared: Arc<SharedState>) {
 
         match obstacle {
             _ if kind == logged_kind => {}
+            Some(Obstacle::Diverged) => {} // the node has logged this, and rejects all clients
             Some(obstacle) => {
                 warn!(
                     target: "paxos::node", %node,

@@ -2,6 +2,7 @@
 
 use http::{HeaderMap, HeaderName, HeaderValue};
 use paxos_coordination::{Error, Restore};
+use paxos_server::readiness::Obstacle;
 
 /// Defines [`Code`]. A variant that is followed by `= name` also gets a [`Status`] constructor with that name.
 macro_rules! codes {
@@ -62,6 +63,8 @@ pub(crate) enum Cause {
     Rejected(Error),
     /// A backup is being loaded.
     Restoring,
+    /// The node's state has diverged, and no quorum shares it.
+    Diverged,
     /// The node is stopping or has stopped.
     Stopped,
     /// The connection has used up its share of the memory for calls.
@@ -78,6 +81,7 @@ impl From<Cause> for Status {
         let (code, message) = match cause {
             Cause::Rejected(error) => (Code::from_i32(error.code()), error.to_string()),
             Cause::Restoring => (Code::Unavailable, Restore::LOADING.into()),
+            Cause::Diverged => (Code::Unavailable, format!("etcdserver: the node {}", Obstacle::Diverged)),
             Cause::Stopped => (Code::Unavailable, "etcdserver: server stopped".into()),
             Cause::MemoryLimit | Cause::WatchLimit | Cause::BackupLimit => {
                 (Code::ResourceExhausted, Error::TooManyRequests.to_string())

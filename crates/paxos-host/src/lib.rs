@@ -16,6 +16,7 @@
 //! | When is the disk synced, and when may a vote be sent? | [`writer`] |
 //! | Which node should a leader transfer leadership to? | [`successor`] |
 //! | Is a node ready to vote? | [`readiness`] |
+//! | May a node whose state differs from a peer's serve clients? | [`divergence`] |
 //! | Is a membership change allowed now? | [`change_gate`], [`reachability`] |
 //! | How does a client perform a membership change? | [`change_operation`] |
 //! | Which cluster should a client or tool trust? | [`trust`] |
@@ -45,6 +46,7 @@ extern crate alloc;
 pub mod change_gate;
 pub mod change_operation;
 pub mod cluster_id;
+pub mod divergence;
 pub mod hex;
 pub mod leader_search;
 pub mod membership;

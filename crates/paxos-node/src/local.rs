@@ -284,7 +284,11 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
                 for ClientRequest { id, request, bytes } in requests {
                     // An operator is a client that may only query the node itself.
                     if self.pending_requests.is_operator(connection) && !self.answers.concerns_node(&request) {
-                        self.pending_requests.reject_operator_request(connection, id);
+                        let reason = "an operator connection can only ask about the node itself";
+                        self.pending_requests.reject(connection, id, reason.into());
+                    } else if let Some(reason) = self.answers.rejection(&request) {
+                        self.pending_requests.reject(connection, id, reason);
+                        write_to_network(self.network.as_ref(), &mut || self.pending_requests.flush());
                     } else if let Some(token) = self.pending_requests.add(connection, id, bytes) {
                         self.handle_request(token, request, batch, process);
                     }

@@ -4,6 +4,7 @@
 //! This crate doesn't depend on any protocol or third-party package, so any crate's tests can use it. Its functions
 //! panic to fail the test instead of returning errors.
 
+mod corruption;
 mod files;
 mod logs;
 mod namespace;
@@ -12,6 +13,7 @@ mod process;
 mod relay;
 mod wait;
 
+pub use corruption::corrupt_undetectably;
 pub use files::write_private;
 pub use logs::{Logs, last_lines};
 pub use namespace::in_private_network;

@@ -430,8 +430,8 @@ impl Nemesis {
         }
     }
 
-    /// Completes the observations at the end of a run. Elections, received snapshots and panics are only visible in the
-    /// nodes' diagnostic output, and the proxies count the network losses.
+    /// Completes the observations at the end of a run. Elections, received snapshots, panics and alarms are only visible
+    /// in the nodes' diagnostic output, and the proxies count the network losses.
     pub(super) fn collect_final_observations(&mut self) {
         let mut election_count = 0;
         let mut snapshot_count = 0;
@@ -440,8 +440,7 @@ impl Nemesis {
             election_count += count_elections(&output);
             snapshot_count += count_received_snapshots(&output);
 
-            let panics = output.lines().filter(|line| line.contains("panicked at"));
-            self.observations.violations.extend(panics.map(|line| format!("{node}: {line}")));
+            self.observations.violations.extend(fatal_lines(&output).map(|line| format!("{node}: {line}")));
         }
 
         self.observations.counts.insert("leaders", election_count as u64);
@@ -451,6 +450,12 @@ impl Nemesis {
         self.observations.counts.insert("losses behind TCP", dropped_chunks);
         self.observations.counts.insert("resets", resets);
     }
+}
+
+/// Returns the lines of a node's diagnostic output that report a panic or diverged states. Even an alarm that clears
+/// again fails the run, because it keeps nodes from serving clients.
+fn fatal_lines(output: &str) -> impl Iterator<Item = &str> {
+    output.lines().filter(|line| line.contains("panicked at") || line.contains("ALARM"))
 }
 
 /// Counts the elections that a node has won, according to its diagnostic output.

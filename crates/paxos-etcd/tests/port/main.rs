@@ -6,6 +6,7 @@
 #![cfg(unix)]
 
 mod backups;
+mod divergence;
 mod failed_calls;
 mod lifecycle;
 mod ranges;
@@ -105,6 +106,11 @@ impl Node {
     fn restart(&mut self) {
         self.process.signal("TERM");
         self.process.wait();
+        self.start_again();
+    }
+
+    /// Starts node 1 again after it has stopped, with a fresh log file.
+    fn start_again(&mut self) {
         fs::remove_file(self.directory.path().join("log")).unwrap();
         self.process = spawn_first_node(self.directory.path(), "", &format!("--clients {}", self.client_address));
         self.wait_for_log("is ready");

@@ -13,8 +13,8 @@ pub type Reports = BTreeMap<NodeId, Readiness>;
 /// Returns a leader that has a quorum, if there is one. If there are several, prefers `newest_leader`, the one with the
 /// highest ballot.
 pub fn working_leader(reports: &Reports, newest_leader: Option<NodeId>) -> Option<NodeId> {
-    let is_working =
-        |node: &NodeId| reports.get(node).is_some_and(|report| report.leads() && report.obstacle.is_none());
+    let has_quorum = |report: &Readiness| matches!(report.obstacle, None | Some(Obstacle::Diverged));
+    let is_working = |node: &NodeId| reports.get(node).is_some_and(|report| report.leads() && has_quorum(report));
     newest_leader.into_iter().chain(reports.keys().copied()).find(is_working)
 }
 
@@ -45,7 +45,8 @@ fn measured_obstacle(reports: &Reports, leader_report: Option<&Readiness>, node:
     let leader_verdict = leader_report.and_then(|report| report.followers.get(&node));
 
     match (leader_verdict, own_report) {
-        (Some(Ok(_)), _) => None,
+        // Only the node itself knows that it has diverged.
+        (Some(Ok(_)), _) => own_report?.obstacle.filter(|obstacle| *obstacle == Obstacle::Diverged),
         (Some(Err(obstacle)), _) => own_report.and_then(|report| report.obstacle).or(Some(*obstacle)),
         (None, Some(report)) => report.obstacle,
         (None, None) => Some(Obstacle::Silent),

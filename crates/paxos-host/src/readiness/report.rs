@@ -77,6 +77,9 @@ pub enum Obstacle {
     Unmeasured,
     /// The node is missing slots that were chosen several seconds ago.
     Behind,
+    /// The node's state differs from a peer's, and no quorum shares it. Such a node still votes, but it isn't ready,
+    /// because it serves no clients.
+    Diverged,
 }
 
 impl Readiness {
@@ -193,6 +196,7 @@ impl fmt::Display for Obstacle {
             Self::Unconnected(node) => write!(f, "has no connection to {node}"),
             Self::Unmeasured => f.write_str("hasn't yet shown that it has caught up"),
             Self::Behind => f.write_str("is catching up"),
+            Self::Diverged => f.write_str("isn't serving clients because its state has diverged"),
         }
     }
 }

@@ -1,9 +1,9 @@
 //! A client's link to one node: a network connection, or a function call if the node runs in the same process.
 
-use std::{boxed::Box, string::ToString, sync::Arc};
+use std::{boxed::Box, sync::Arc};
 
 use paxos_host::trust::Era;
-use paxos_node::{AskError, ClientError, Connection};
+use paxos_node::{ClientError, Connection};
 use paxos_process::NodeId;
 use tokio::sync::oneshot;
 
@@ -12,7 +12,7 @@ use crate::{Ask, Reply};
 
 /// A function that sends a request to a node in the same process.
 #[doc(hidden)]
-pub type AskOwn = Arc<dyn Fn(Ask) -> Result<oneshot::Receiver<Reply>, AskError> + Send + Sync>;
+pub type AskOwn = Arc<dyn Fn(Ask) -> Result<oneshot::Receiver<Reply>, ClientError> + Send + Sync>;
 
 /// A node that runs in the same process as the client.
 pub(super) struct LocalNode {
@@ -37,13 +37,10 @@ impl Link {
     pub(super) async fn send(&self, request: &Ask) -> Result<Reply, ClientError> {
         match self {
             Self::Remote(connection, _) => connection.ask(request).await,
-            Self::Local(send, _) => match send(request.clone()) {
-                Ok(receiver) => {
-                    receiver.await.map_err(|_| ClientError::Dismissed("it has stopped or is overloaded".into()))
-                }
-                Err(AskError::Busy) => Err(ClientError::Busy),
-                Err(error) => Err(ClientError::Unsent(error.to_string())),
-            },
+            Self::Local(send, _) => {
+                let receiver = send(request.clone())?;
+                receiver.await.map_err(|_| ClientError::Dismissed("it has stopped or is overloaded".into()))
+            }
         }
     }
 

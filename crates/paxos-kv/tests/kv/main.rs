@@ -3,6 +3,7 @@
 
 mod cluster;
 mod custom;
+mod digests;
 mod guards;
 mod layouts;
 mod machine;

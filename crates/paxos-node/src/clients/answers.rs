@@ -25,6 +25,13 @@ pub trait Answers<P: Process> {
         false
     }
 
+    /// Returns the reason for rejecting a `request` that has arrived over the network, or `None` (the default) to accept
+    /// it. The client gets [`ClientError::Refused`](crate::ClientError::Refused), and the request isn't executed.
+    fn rejection(&self, request: &Self::Ask) -> Option<String> {
+        let _ = request;
+        None
+    }
+
     /// Returns whether to drop a local `request` (one from the same program) if its caller stops waiting before the
     /// request reaches the process. By default, the process still receives it.
     fn ends_with_caller(&self, request: &Self::Ask) -> bool {

@@ -95,12 +95,9 @@ impl<R: Serialize> PendingRequests<R> {
         self.clients.get(&connection).is_some_and(|client| client.is_operator)
     }
 
-    /// Rejects an operator's request that only clients may send.
-    pub(crate) fn reject_operator_request(&mut self, connection: u64, id: u64) {
-        self.queue_response(
-            connection,
-            Answer::Refused(id, "an operator connection can only ask about the node itself".into()),
-        );
+    /// Rejects a request without executing it.
+    pub(crate) fn reject(&mut self, connection: u64, id: u64, reason: String) {
+        self.queue_response(connection, Answer::Refused(id, reason));
     }
 
     /// Registers a client's request and returns its token. If the pending requests are too many or too large, responds
@@ -274,7 +271,7 @@ mod tests {
 
         let operator_token = pending.add(OPERATOR, 7, 1).expect("there is room for an operator");
         pending.respond(operator_token, 'a');
-        pending.reject_operator_request(OPERATOR, 8);
+        pending.reject(OPERATOR, 8, "a reason".into());
         pending.flush();
         let [Answer::Reply(7, 'a'), Answer::Refused(8, _)] = responses.try_recv().unwrap().responses[..] else {
             panic!()

@@ -6,14 +6,19 @@ use std::time::{Duration, Instant};
 use paxos_kv::client::Config;
 use paxos_node::ClientError;
 use paxos_process::NodeSet;
-use paxos_server::{overview::readiness, readiness::Readiness, survey::bind, tools::target::each_node};
+use paxos_server::{
+    overview::readiness,
+    readiness::{Obstacle, Readiness},
+    survey::bind,
+    tools::target::each_node,
+};
 
 use super::{Purpose, Target};
 use crate::{knowledge::backup, membership::names, output::Reported};
 
-/// Picks the first node that responds. Returns a client configuration that contains only that node, together with the
-/// node's readiness report, which says how up to date it is. If no node responds, this keeps retrying until the
-/// deadline.
+/// Picks the first node that responds and whose state hasn't diverged. Returns a client configuration that contains
+/// only that node, together with the node's readiness report, which says how up to date it is. If there is no such
+/// node, this keeps retrying until the deadline.
 pub(super) fn pick_node(target: &Target) -> Result<(Config, Readiness), Reported> {
     let mut config = target.config()?;
     let deadline = target.deadline();
@@ -35,6 +40,9 @@ pub(super) fn pick_node(target: &Target) -> Result<(Config, Readiness), Reported
 
             let attempt_deadline = deadline.min(Instant::now() + attempt_timeout);
             match readiness(&config, node, attempt_deadline) {
+                Ok(report) if report.obstacle == Some(Obstacle::Diverged) => {
+                    errors.insert(node, ClientError::Refused(format!("it {}", Obstacle::Diverged)));
+                }
                 Ok(report) => {
                     config.nodes.retain(|other, _| *other == node);
                     return Ok((config, report));

@@ -41,6 +41,9 @@ const fn indicates_no_marker(kind: io::ErrorKind) -> bool {
 
 /// The marker that a node writes when it detects that the nodes disagree about what is chosen.
 pub(crate) const DISAGREEMENT_FILE: &str = "disagreement";
+/// The marker of a node that is suspended because its state has diverged. It holds the slot of the difference. Unlike
+/// the other markers, it lets the node start, and the node removes it when a quorum shares its state again.
+pub(crate) const DIVERGED_FILE: &str = "diverged";
 /// The marker that a node writes when it has created a single-node cluster, but a connecting peer remembers it with
 /// earlier data.
 pub(crate) const SECOND_CLUSTER_FILE: &str = "second-cluster";

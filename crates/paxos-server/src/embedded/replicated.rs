@@ -148,7 +148,8 @@ impl<M: StateMachine> Replicated<M> {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::NotDone`] if there is no quorum, and [`Error::Panicked`] if `read` panics.
+    /// Returns [`Error::NotDone`] if there is no quorum or this node's state has diverged, and [`Error::Panicked`] if
+    /// `read` panics.
     pub async fn read<T: Send + 'static>(&self, read: impl FnOnce(&M) -> T + Send + 'static) -> Result<T, Error> {
         self.node.run_read(async { self.with_machine(self.node.current_slot().await?, read).await }).await
     }
@@ -227,9 +228,14 @@ impl<M: StateMachine> Replicated<M> {
         read: impl FnOnce(&M) -> T + Send + 'static,
     ) -> Result<T, Error> {
         let extract_machine = self.extract_machine;
-        self.node
-            .visit(slot, move |state| read(&extract_machine(state).expect("the node was started with this type")))
-            .await
+        let visitor =
+            move |state: &dyn Any| read(&extract_machine(state).expect("the node was started with this type"));
+
+        // The second check covers a suspension that starts while the read is waiting.
+        self.node.ensure_not_suspended()?;
+        let value = self.node.visit(slot, visitor).await?;
+        self.node.ensure_not_suspended()?;
+        Ok(value)
     }
 
     /// Returns this node's ID.

@@ -2,27 +2,41 @@
 //!
 //! The node connects to each peer in the same way as an operator's tool, and requests its *samples*, which are digests
 //! of its state at certain slots. The protocols therefore need no message for this. If the states differ, the node logs
-//! an error but keeps running, because it cannot know which state is correct.
+//! an error, and its [`DivergenceTracker`] decides whether it is *suspended*, which means that it serves no clients.
 
 use std::{
     collections::BTreeMap,
-    io,
+    fs,
+    path::PathBuf,
     sync::{
-        Arc,
+        Arc, Weak,
         atomic::{AtomicU64, Ordering::Relaxed},
-        mpsc::{self, RecvTimeoutError},
+        mpsc::{self, RecvTimeoutError, TryRecvError},
     },
     time::{Duration, Instant},
 };
 
+use paxos_host::{
+    divergence::{Comparison, Decision, DivergenceTracker},
+    successor::{TransferReason, choose_successor},
+};
 use paxos_kv::{Ask, Reply, client::Config};
 use paxos_messages::Slot;
 use paxos_node::{ClientError, Roster};
-use paxos_process::NodeId;
-use tracing::{error, info};
+use paxos_process::{NodeId, NodeSet};
+use paxos_quorums::Quorums;
+use tracing::{error, info, warn};
 
 use crate::{
-    node::{owner::StoreHandle, responder::Responder, settings::Settings},
+    NodeError,
+    data::markers::{self, DIVERGED_FILE},
+    node::{
+        monitor::Monitor,
+        owner::{Owner, StoreHandle},
+        responder::Responder,
+        settings::Settings,
+        suspension::rejection_reason,
+    },
     operator::{
         inspect::{SLOW_NODE_TIMEOUT, ask, query_node},
         samples::{Sampler, Samples},
@@ -41,25 +55,41 @@ pub(crate) struct ComparisonResults {
     pub(crate) latest_slot: AtomicU64,
 }
 
+/// Returns the slot at which the node's state had diverged, if the node was suspended when it last stopped.
+pub(crate) fn suspended_since(settings: &Settings) -> Result<Option<Slot>, NodeError> {
+    let marker = markers::read(&settings.data_dir, DIVERGED_FILE)?;
+    // A crash can leave the marker empty. A match at any slot then ends the suspension.
+    Ok(marker.map(|slot| Slot(slot.trim().parse().unwrap_or(0))))
+}
+
 /// Starts comparing states on a new thread, which runs until the returned sender is dropped.
 pub(crate) fn start(
     settings: &Settings,
     responder: &Responder,
     store: Arc<dyn StoreHandle>,
-) -> io::Result<(Arc<ComparisonResults>, mpsc::Sender<()>)> {
+    owner: &Arc<dyn Owner>,
+) -> Result<(Arc<ComparisonResults>, mpsc::Sender<()>), NodeError> {
     let (stop_sender, stop_receiver) = mpsc::channel();
     let results = Arc::default();
     let roster = responder.membership.as_ref().map(|membership| membership.roster.clone());
     let (_, client_config) = settings.for_bound_client();
-    let comparer = StateComparer {
+    let mut comparer = StateComparer {
         node: settings.id,
         client_config,
+        fixed_quorums: roster.is_none().then_some(settings.quorums),
         roster: roster.unwrap_or_else(|| Roster::new(settings.id, settings.peers.clone())),
+        data_dir: settings.data_dir.clone(),
+        has_custom_machine: settings.program.is_some(),
         sampler: responder.sampler.clone(),
+        monitor: responder.monitor.clone(),
+        owner: Arc::downgrade(owner),
+        tracker: DivergenceTracker::new(settings.id, suspended_since(settings)?),
+        saved_suspension: None,
         results: Arc::clone(&results),
     };
 
-    spawn(&format!("{} compare", settings.id), move || comparer.run(&*store, &stop_receiver))?;
+    spawn(&format!("{} compare", settings.id), move || comparer.run(&*store, &stop_receiver))
+        .map_err(NodeError::from_thread_spawn)?;
     Ok((results, stop_sender))
 }
 
@@ -68,9 +98,19 @@ struct StateComparer {
     node: NodeId,
     /// The client configuration, which holds the cluster's name and key.
     client_config: Config,
+    /// The quorums, if the protocol doesn't support membership changes.
+    fixed_quorums: Option<Quorums>,
     /// The peers' current addresses.
     roster: Roster,
+    data_dir: PathBuf,
+    has_custom_machine: bool,
     sampler: Sampler,
+    monitor: Monitor,
+    /// A weak reference, because this thread may outlive the node while it waits for a peer.
+    owner: Weak<dyn Owner>,
+    tracker: DivergenceTracker,
+    /// The slot of the suspension that this thread has logged and written to the data directory.
+    saved_suspension: Option<Slot>,
     results: Arc<ComparisonResults>,
 }
 
@@ -80,23 +120,15 @@ struct PeerState {
     /// The number of the current connection. A peer may restart with a different program or different data between two
     /// rounds.
     connection_number: u64,
-    last_comparison: Option<Comparison>,
     /// The number of rounds since the peer was last queried.
     rounds_since_query: u32,
     /// Whether the peer runs a version that is too old to provide samples.
     is_outdated: bool,
 }
 
-/// The result of comparing this node's state with a peer's.
-#[derive(Clone, Copy, PartialEq)]
-struct Comparison {
-    slot: Slot,
-    is_equal: bool,
-}
-
 impl StateComparer {
     /// Runs one round of comparisons per [`ROUND_INTERVAL`], until the sender for `stop_receiver` is dropped.
-    fn run(&self, store: &dyn StoreHandle, stop_receiver: &mpsc::Receiver<()>) {
+    fn run(&mut self, store: &dyn StoreHandle, stop_receiver: &mpsc::Receiver<()>) {
         let mut peers = BTreeMap::new();
         let mut previously_applied = None;
 
@@ -112,19 +144,26 @@ impl StateComparer {
             let connected_peers = store.stats().counts().peers.into_iter().filter(|(_, peer)| peer.connected);
             let connections = connected_peers.map(|(node, peer)| (node, peer.connections)).collect();
             self.compare_with_peers(&own_samples, connections, &mut peers);
+
+            // A node that has stopped in the meantime no longer owns its data directory.
+            if stop_receiver.try_recv() == Err(TryRecvError::Empty) {
+                self.end_round(store, peers.keys().copied().collect());
+            }
         }
     }
 
     /// Compares this node with each connected peer that is due, and logs when their states diverge or match again.
     /// `connections` holds each peer's connection number.
     fn compare_with_peers(
-        &self,
+        &mut self,
         own_samples: &Samples,
         connections: BTreeMap<NodeId, u64>,
         peers: &mut BTreeMap<NodeId, PeerState>,
     ) {
         // Forget the peers that have disconnected or reconnected.
-        peers.retain(|node, peer| connections.get(node) == Some(&peer.connection_number));
+        for (node, _) in peers.extract_if(.., |node, peer| connections.get(node) != Some(&peer.connection_number)) {
+            self.tracker.forget(node);
+        }
 
         for (node, connection_number) in connections {
             let peer = peers.entry(node).or_insert(PeerState { connection_number, ..PeerState::default() });
@@ -132,8 +171,8 @@ impl StateComparer {
 
             // Query a peer less often if it is outdated, or if it already matches this node's latest sample.
             let latest_sampled_slot = own_samples.digests.keys().next_back();
-            let matches_latest_sample =
-                peer.last_comparison == latest_sampled_slot.map(|&slot| Comparison { slot, is_equal: true });
+            let last_result = self.tracker.comparison(node).map(|comparison| (comparison.slot, comparison.is_equal));
+            let matches_latest_sample = last_result == latest_sampled_slot.map(|&slot| (slot, true));
             if (peer.is_outdated && peer.rounds_since_query < OUTDATED_QUERY_ROUNDS)
                 || (matches_latest_sample && peer.rounds_since_query < IDLE_QUERY_ROUNDS)
             {
@@ -144,17 +183,14 @@ impl StateComparer {
             peer.rounds_since_query = 0;
             // An old version dismisses a request that it doesn't recognise.
             peer.is_outdated = matches!(result, Err(ClientError::Dismissed(_)));
-            let Ok(Some(Comparison { slot, is_equal })) = result else { continue };
+            let Ok(Some(comparison)) = result else { continue };
+            let slot = comparison.slot;
             self.results.latest_slot.fetch_max(slot.0, Relaxed);
 
-            // A match at an earlier slot doesn't disprove a difference at a later one.
-            if is_equal && peer.last_comparison.is_some_and(|previous| slot < previous.slot) {
-                continue;
-            }
-
             let own_id = self.node;
-            let was_equal = !peer.has_diverged();
-            peer.last_comparison = Some(Comparison { slot, is_equal });
+            let was_equal = !self.tracker.different_peers().contains(node);
+            self.tracker.record(node, comparison);
+            let is_equal = !self.tracker.different_peers().contains(node);
             if was_equal && !is_equal {
                 error!(
                     target: "paxos::node", node = %own_id,
@@ -165,8 +201,75 @@ impl StateComparer {
             }
         }
 
-        let diverged_count = peers.values().filter(|peer| peer.has_diverged()).count();
-        self.results.diverged_peers.store(diverged_count as u64, Relaxed);
+        self.results.diverged_peers.store(self.tracker.different_peers().len() as u64, Relaxed);
+    }
+
+    /// Suspends or resumes the node, as the comparisons with the `connected` peers require.
+    fn end_round(&mut self, store: &dyn StoreHandle, connected: NodeSet) {
+        let current_quorums = self.monitor.readiness().members.map(|configuration| configuration.members.quorums);
+        let Some(quorums) = self.fixed_quorums.or(current_quorums) else { return };
+
+        match self.tracker.end_round(&quorums, connected) {
+            Decision::Serve => self.resume(),
+            Decision::Suspend { since, successors } => {
+                self.suspend(since);
+                self.transfer_leadership(store, successors);
+            }
+        }
+    }
+
+    /// Stops serving clients, and leaves a marker so that a restart doesn't end the suspension.
+    fn suspend(&mut self, since: Slot) {
+        let node = self.node;
+        let previous_suspension = self.saved_suspension.replace(since);
+
+        if previous_suspension.is_none() {
+            self.monitor.set_suspended(true);
+            if let Some(owner) = self.owner.upgrade() {
+                owner.on_suspended();
+            }
+            let reason = rejection_reason(self.has_custom_machine);
+            error!(target: "paxos::node", %node, "{node} has stopped serving clients: {reason}");
+        }
+
+        if previous_suspension != Some(since)
+            && let Err(error) = markers::write(&self.data_dir, DIVERGED_FILE, &since.0.to_string())
+        {
+            warn!(
+                target: "paxos::node", %node, %error,
+                "cannot write the file `{DIVERGED_FILE}`, so a restart would let this node serve clients again"
+            );
+        }
+    }
+
+    /// Ends the suspension, if there is one.
+    fn resume(&mut self) {
+        if !self.monitor.is_suspended() {
+            return;
+        }
+
+        // If this fails, the node is suspended after its next start until it has compared its state.
+        let _ = fs::remove_file(self.data_dir.join(DIVERGED_FILE));
+        self.saved_suspension = None;
+        self.monitor.set_suspended(false);
+
+        let node = self.node;
+        info!(target: "paxos::node", %node, "{node} is serving clients again, because a quorum shares its state");
+    }
+
+    /// Transfers leadership to one of `successors`, if this node is the leader and one of them can take over.
+    fn transfer_leadership(&self, store: &dyn StoreHandle, successors: NodeSet) {
+        // Only a leader has possible successors.
+        let mut followers = self.monitor.readiness().possible_successors(|peer| store.stats().last_sync_of(peer));
+        followers.retain(|follower| successors.contains(follower.node));
+        let Some(successor) = choose_successor(TransferReason::Stopping(NodeSet::EMPTY), &followers) else { return };
+
+        let to = successor.node;
+        warn!(
+            target: "paxos::node", node = %self.node, %to,
+            "transferring leadership, because this node's state has diverged"
+        );
+        let _ = store.submit(Ask::Transfer(to).into()); // if this fails, the next round tries again
     }
 
     /// Compares this node with `peer` at the latest slot that both have sampled. Returns `None` if there is no such
@@ -188,16 +291,12 @@ impl StateComparer {
                 && matches!(ask(&config, peer, &Ask::Status, next_deadline())?, Reply::Status(status) if status.leads)
                 && confirmed_log_end(&config, peer, next_deadline()).is_some_and(|end| end < own_samples.applied);
             if is_ahead_of_leader {
-                return Ok(Some(Comparison { slot: own_samples.applied, is_equal: false }));
+                return Ok(Some(Comparison { slot: own_samples.applied, is_equal: false, peer_digest: None }));
             }
-            Ok(own_samples.compare(&peer_samples).map(|(slot, is_equal)| Comparison { slot, is_equal }))
-        })
-    }
-}
 
-impl PeerState {
-    const fn has_diverged(&self) -> bool {
-        matches!(self.last_comparison, Some(Comparison { is_equal: false, .. }))
+            let Some((slot, is_equal)) = own_samples.compare(&peer_samples) else { return Ok(None) };
+            Ok(Some(Comparison { slot, is_equal, peer_digest: Some(peer_samples.digests[&slot]) }))
+        })
     }
 }
 

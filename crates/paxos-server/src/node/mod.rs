@@ -18,4 +18,5 @@ pub(crate) mod responder;
 mod security;
 pub(crate) mod settings;
 pub(crate) mod slow_slots;
+pub(crate) mod suspension;
 pub(crate) mod target;

@@ -6,7 +6,10 @@
 //! for its disk.
 
 use std::{
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{
+        Arc, Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicBool, Ordering::SeqCst},
+    },
     time::{Duration, Instant, SystemTime},
 };
 
@@ -28,6 +31,9 @@ pub(crate) struct Monitor {
     state: Arc<Mutex<MonitorState>>,
     /// When the log was last written to before the node started.
     last_write: Option<SystemTime>,
+    /// Whether the node serves no clients because its state has diverged. Every request reads this, so it isn't behind
+    /// the lock.
+    is_suspended: Arc<AtomicBool>,
     /// Whether this clone is in the middle of observing a batch of events.
     is_in_batch: bool,
 }
@@ -47,7 +53,7 @@ impl Monitor {
     /// log before this start.
     pub(crate) fn new(meter: ReadinessMeter, last_write: Option<SystemTime>) -> Self {
         let state = MonitorState { meter, gate: ChangeGate::default(), stats: None, clock_origin: Instant::now() };
-        Self { state: Arc::new(Mutex::new(state)), last_write, is_in_batch: false }
+        Self { state: Arc::new(Mutex::new(state)), last_write, is_suspended: Arc::default(), is_in_batch: false }
     }
 
     /// Gives the monitor access to the event loop's counters, which show the state of the node's connections.
@@ -61,7 +67,19 @@ impl Monitor {
         let MonitorState { meter, stats, clock_origin: started, .. } = &mut *self.lock();
         let mut readiness = meter.readiness(started.elapsed(), &current_links(stats.as_ref()));
         readiness.last_write = self.last_write.and_then(|time| time.elapsed().ok());
+        if readiness.obstacle.is_none() && self.is_suspended() {
+            readiness.obstacle = Some(Obstacle::Diverged);
+        }
         readiness
+    }
+
+    /// Whether the node must not serve clients, because its state has diverged.
+    pub(crate) fn is_suspended(&self) -> bool {
+        self.is_suspended.load(SeqCst)
+    }
+
+    pub(crate) fn set_suspended(&self, is_suspended: bool) {
+        self.is_suspended.store(is_suspended, SeqCst);
     }
 
     /// Returns the readiness that all the node's ports report, given whether the process has just responded to a

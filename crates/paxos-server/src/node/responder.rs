@@ -24,7 +24,12 @@ use tracing::warn;
 use crate::{
     Protocol,
     backup::downloads::Downloads,
-    node::{membership::Membership, monitor::Monitor, recovery::RecoveryTracker},
+    node::{
+        membership::Membership,
+        monitor::Monitor,
+        recovery::RecoveryTracker,
+        suspension::{self, ResponseFilter},
+    },
     operator::{
         readiness::Readiness,
         samples::Sampler,
@@ -46,6 +51,8 @@ pub(crate) struct Responder {
     pub(crate) removed_nodes: NodeSet,
     /// Takes digests of the state, so that nodes can compare their states.
     pub(crate) sampler: Sampler,
+    /// Withholds responses while the node's state has diverged.
+    pub(crate) response_filter: ResponseFilter,
     /// The program that this node runs, or `None` if it has no custom state machine.
     pub(crate) program: Option<Program>,
     /// The request with which clients ask for `program`.
@@ -124,6 +131,13 @@ impl<P: StoreNode> Answers<P> for Responder {
         }
     }
 
+    /// Rejects a read or a write while the node's state has diverged.
+    fn rejection(&self, request: &WireRequest) -> Option<String> {
+        let WireRequest::Ask(request) = request else { return None };
+        let is_rejected = self.monitor.is_suspended() && suspension::needs_state(request);
+        is_rejected.then(|| suspension::rejection_reason(self.program.is_some()))
+    }
+
     /// Whether a local request is dropped if its caller stops waiting before the process receives it. `ReadStale` is
     /// included because the coordination service sends all its calls that way, even writes.
     fn ends_with_caller(&self, request: &WireRequest) -> bool {
@@ -178,6 +192,10 @@ impl<P: StoreNode> Answers<P> for Responder {
             WireRequest::Survey(survey) => return survey.request(),
             WireRequest::Question(_) => unreachable!("`at_once` answers all questions"),
         };
+
+        if self.monitor.is_suspended() {
+            self.response_filter.on_request(token, &request);
+        }
 
         // Only the leader may reject a change, so request the status first to find out whether this node leads.
         if let Ask::Change(next_members) = &request
@@ -257,13 +275,14 @@ impl<P: StoreNode> Answers<P> for Responder {
             }
         }
 
-        respond(token, reply);
+        respond(token, self.response_filter.filter(token, reply, self.monitor.is_suspended()));
     }
 
     /// Discards the state of a request whose client has stopped waiting.
     fn forget(&mut self, token: u64) {
         self.pending_node_requests.remove(&token);
         self.pending_rejections.remove(&token);
+        self.response_filter.forget(token);
     }
 }
 

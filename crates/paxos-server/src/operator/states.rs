@@ -140,10 +140,11 @@ pub(crate) fn confirmed_log_end(config: &Config, node: NodeId, deadline: Instant
 }
 
 /// The advice to show an operator when nodes have different states.
-pub const ADVICE: &str = "This must never happen, and clients may read incorrect values. Before you do anything else, \
-                          stop all nodes and copy their data directories, which show which node is wrong. If you use \
-                          your own state machine, first check that its `apply` depends only on the state and the \
-                          command";
+pub const ADVICE: &str = "A node stops serving clients unless a quorum shares its state, but clients may already have \
+                          read incorrect values. Before you change anything, stop the affected nodes and copy their \
+                          data directories, which show what went wrong. If you use your own state machine, check that \
+                          its `apply` depends only on the state and the command, and that neither the state nor an \
+                          answer contains a `HashMap` or `HashSet`, whose order differs between nodes";
 /// How long to wait for new digests.
 const DIGEST_TIMEOUT: Duration = Duration::from_secs(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);

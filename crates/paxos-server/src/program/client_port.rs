@@ -101,6 +101,13 @@ impl Port {
         self.monitor.reported_readiness(/* has_responded */ false).obstacle
     }
 
+    /// Returns whether the node's state has diverged and no quorum shares it. The server must then not respond to reads,
+    /// writes or watches.
+    #[must_use]
+    pub fn is_suspended(&self) -> bool {
+        self.monitor.is_suspended()
+    }
+
     /// Returns the maximum election timeout, which is the longest that a follower waits for its leader.
     #[must_use]
     pub const fn election_timeout(&self) -> Duration {

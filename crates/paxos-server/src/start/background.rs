@@ -71,8 +71,7 @@ impl BackgroundTasks {
         self.guards.push(owner.attach(settings, Arc::clone(&store), &responder.monitor)?);
 
         // Start comparing states with the peers, and serve the results along with the other metrics.
-        let (comparisons, comparison_guard) =
-            comparison::start(settings, responder, Arc::clone(&store)).map_err(NodeError::from_thread_spawn)?;
+        let (comparisons, comparison_guard) = comparison::start(settings, responder, Arc::clone(&store), owner)?;
         self.guards.push(Box::new(comparison_guard));
         let serve_metrics =
             |address| metrics::serve_at(address, settings, store, responder, comparisons, Arc::clone(owner));

@@ -22,11 +22,11 @@ use crate::{
     NodeError, Protocol,
     data::bookmark::BookmarkFile,
     node::{
-        event_log::EventLog, membership::Membership, monitor::Monitor, observer::NodeObserver,
+        comparison, event_log::EventLog, membership::Membership, monitor::Monitor, observer::NodeObserver,
         program_survey::ProgramSurvey, recording::RecordingObserver, recovery::RecoveryTracker, responder::Responder,
         settings::Settings, slow_slots::SlowSlotDetector,
     },
-    options::advice::recovery_explanation,
+    options::{advice::recovery_explanation, identity::COORDINATION_MACHINE},
     start::{
         background::BackgroundTasks,
         host::{Host, HostedProcess},
@@ -79,6 +79,7 @@ impl Host {
             monitor: build_monitor(settings, last_write),
             bookmark: bookmark_file,
         };
+        observer.monitor.set_suspended(comparison::suspended_since(settings)?.is_some());
         let responder = build_responder(settings, &observer);
 
         // Register the *witnesses*, which are notified as commands are applied, along with the hook that samples the
@@ -147,6 +148,7 @@ fn build_responder(settings: &Settings, observer: &NodeObserver) -> Responder {
     responder.removed_nodes = settings.members_file.as_ref().map(|file| file.removed).unwrap_or_default();
     responder.program.clone_from(&settings.program);
     responder.program_request = settings.program.as_ref().and(settings.machine.as_deref()).map(Program::request);
+    responder.response_filter.is_coordination = settings.machine.as_deref() == Some(COORDINATION_MACHINE);
     responder
 }
 

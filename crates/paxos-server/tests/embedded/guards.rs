@@ -75,7 +75,7 @@ impl StateMachine for Faulty {
 }
 
 /// Returns the configurations for three nodes that serve metrics, each adjusted by `customise`.
-fn configs_with_metrics(dir: &tempfile::TempDir, customise: impl Fn(Config) -> Config) -> Vec<Config> {
+pub(crate) fn configs_with_metrics(dir: &tempfile::TempDir, customise: impl Fn(Config) -> Config) -> Vec<Config> {
     let configs = Config::on_loopback(dir, 3).unwrap().into_iter();
     configs.map(|config| customise(config.metrics(([127, 0, 0, 1], 0).into()))).collect()
 }
@@ -86,7 +86,7 @@ async fn restart(config: &Config) -> Replicated<Faulty> {
 }
 
 /// Fetches the value of the metric `name` from the node's metrics endpoint.
-fn read_metric(node: &Replicated<Faulty>, name: &str) -> u64 {
+pub(crate) fn read_metric(node: &Replicated<impl StateMachine>, name: &str) -> u64 {
     let mut stream = TcpStream::connect(node.metrics_address().unwrap()).unwrap();
     let mut response = String::new();
     stream.set_read_timeout(Some(WAIT_LIMIT)).unwrap();
@@ -104,13 +104,13 @@ fn compare_states(configs: &[Config]) -> Comparison {
 }
 
 #[tokio::test]
-async fn idle_nodes_report_divergence_until_their_states_match_again() {
+async fn idle_nodes_report_divergence() {
     let dir = tempfile::tempdir().unwrap();
     let configs = configs_with_metrics(&dir, |config| config);
     let nodes = start_all::<Faulty>(&configs).await;
 
-    // Each node sees both of its peers diverge, and then match again.
-    for (command, diverged_peer_count) in [(Command::Diverge, 2), (Command::Set(1), 0)] {
+    // Each node sees both of its peers match, and then diverge.
+    for (command, diverged_peer_count) in [(Command::Set(1), 0), (Command::Diverge, 2)] {
         nodes[0].apply(command).await.unwrap();
         wait_until(async || nodes.iter().all(|node| read_metric(node, DIVERGED_PEERS_METRIC) == diverged_peer_count))
             .await;
@@ -141,11 +141,13 @@ async fn nodes_compare_states_during_writes_and_after_a_restart() {
 
     // A real divergence is detected while the writes continue.
     nodes[0].apply(Command::Diverge).await.unwrap();
-    wait_until(async || {
-        nodes[0].apply(Command::Increment).await.unwrap();
-        nodes.iter().all(|node| read_metric(node, DIVERGED_PEERS_METRIC) == 2)
-    })
-    .await;
+    let write_until_rejected = async { while nodes[0].apply(Command::Increment).await.is_ok() {} };
+    let all_report_divergence =
+        wait_until(async || nodes.iter().all(|node| read_metric(node, DIVERGED_PEERS_METRIC) == 2));
+    tokio::select! {
+        () = all_report_divergence => {}
+        () = write_until_rejected => panic!("a write failed, but some nodes report no divergence"),
+    }
 }
 
 #[tokio::test]
@@ -162,6 +164,7 @@ async fn a_node_detects_that_the_majority_was_rolled_back() {
     let shows_divergence =
         |comparison: Comparison| comparison.ahead.contains(&third_node.id()) || comparison.different.is_some();
     wait_until(async || shows_divergence(compare_states(&multi_configs))).await;
+    wait_until(async || third_node.read_local(|_| ()).await.is_err()).await;
 
     // In Raft, the majority's log ends before the third node's snapshot. Even so, the third node must not acknowledge
     // the leader's entries.
@@ -273,4 +276,4 @@ async fn a_slow_command_logs_a_warning() {
 }
 
 /// The number of peers whose state differs from this node's.
-const DIVERGED_PEERS_METRIC: &str = "paxos_peers_with_different_state";
+pub(crate) const DIVERGED_PEERS_METRIC: &str = "paxos_peers_with_different_state";

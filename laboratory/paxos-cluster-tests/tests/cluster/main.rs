@@ -12,6 +12,7 @@ mod demo;
 mod diagnostics;
 mod disagreement;
 mod disk;
+mod divergence;
 mod finding_nodes;
 mod leases;
 mod local;

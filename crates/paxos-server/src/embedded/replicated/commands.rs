@@ -60,7 +60,7 @@ pub struct Executed<C, A> {
 #[non_exhaustive]
 pub enum FollowError {
     /// The reader has missed commands, because it was too slow, or because the node installed a snapshot or discovered
-    /// that it had lost its data. Every later call returns this error too, so call
+    /// that its data was lost or its state had diverged. Every later call returns this error too, so call
     /// [`follow`](crate::Replicated::follow) again.
     FallenBehind,
     /// [`upgrade`](StateMachine::upgrade) converted the state at this point in the stream. No commands were missed, and

@@ -16,8 +16,8 @@ use crate::NodeError;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Error {
-    /// The request wasn't executed, because no quorum replied before the deadline or the node is overloaded. It is safe
-    /// to retry. The string describes the most recent failure.
+    /// The request wasn't executed, because no quorum replied before the deadline, the node is overloaded or its state
+    /// has diverged. It is safe to retry. The string describes the most recent failure.
     NotDone(String),
     /// The outcome is unknown: the command may have been executed, may be executed later, or may never be. It runs at
     /// most once, but applying it again could execute it twice.

@@ -21,7 +21,7 @@ use paxos_kv::{
     client::{AskOwn, Client, Runtime},
 };
 use paxos_messages::Slot;
-use paxos_node::AskError;
+use paxos_node::{AskError, ClientError};
 use paxos_process::NodeId;
 use tokio::{
     select,
@@ -37,7 +37,7 @@ use super::{
 };
 use crate::{
     NodeError,
-    node::{owner::StoreHandle, settings::Settings},
+    node::{monitor::Monitor, owner::StoreHandle, settings::Settings, suspension},
     operator::wire::WireRequest,
     os::ending::{ShutdownSignal, StopMode},
     start::host::Host,
@@ -141,8 +141,10 @@ impl EmbeddedNode {
         // The client calls this node directly while its store is running, and reaches the other nodes over the network.
         let status_for_client = store_status.clone();
         let client = Client::beside(nodes, &config, id, runtime.clone(), move || {
-            let handle = status_for_client.borrow().handle.clone()?;
-            Some(Arc::new(move |request: Ask| handle.submit(request.into())) as AskOwn)
+            let status = status_for_client.borrow();
+            let handle = status.handle.clone()?;
+            let monitor = status.monitor.clone();
+            Some(Arc::new(move |request| submit_for_client(&*handle, &monitor, request)) as AskOwn)
         });
 
         Ok(Self {
@@ -173,6 +175,15 @@ impl EmbeddedNode {
 
     fn ensure_not_stopped(&self) -> Result<(), NodeError> {
         if let Phase::Ended(reason) = &*self.phase.borrow() { Err(reason.clone()) } else { Ok(()) }
+    }
+
+    /// Fails if this node must not serve reads, because its state has diverged.
+    pub(super) fn ensure_not_suspended(&self) -> Result<(), Error> {
+        if self.store_status.borrow().monitor.is_suspended() {
+            Err(Error::NotDone(suspension_reason()))
+        } else {
+            Ok(())
+        }
     }
 
     /// Runs a request that modifies the state. If this node shuts down gracefully or is removed in the meantime, the
@@ -334,6 +345,26 @@ impl Drop for EmbeddedNode {
             let _ = exit_receiver.recv_timeout(STOP_TIMEOUT); // the node never sends, it only closes the channel
         }
     }
+}
+
+/// Submits a request from the handle's own client, which the node treats like one that arrives over the network.
+fn submit_for_client(
+    store: &dyn StoreHandle,
+    monitor: &Monitor,
+    request: Ask,
+) -> Result<oneshot::Receiver<Reply>, ClientError> {
+    if monitor.is_suspended() && suspension::needs_state(&request) {
+        return Err(ClientError::Refused(suspension_reason()));
+    }
+
+    store.submit(request.into()).map_err(|error| match error {
+        AskError::Busy => ClientError::Busy,
+        error => ClientError::Unsent(error.to_string()),
+    })
+}
+
+fn suspension_reason() -> String {
+    suspension::rejection_reason(/* has_custom_machine */ true)
 }
 
 /// The error for a request that the node didn't accept.

@@ -64,11 +64,13 @@ pub(super) struct StoreStatus {
     pub(super) applied: Slot,
     /// Tracks whether the node is recovering from data loss.
     pub(super) recovery: RecoveryTracker,
+    /// Tells whether the node is suspended because its state has diverged.
+    pub(super) monitor: Monitor,
 }
 
 impl Default for StoreStatus {
     fn default() -> Self {
-        Self { handle: None, applied: Slot(0), recovery: RecoveryTracker::default() }
+        Self { handle: None, applied: Slot(0), recovery: RecoveryTracker::default(), monitor: Monitor::default() }
     }
 }
 
@@ -89,13 +91,21 @@ impl Owner for EmbeddedOwner {
     }
 
     /// Publishes the store's handle, and returns a guard that withdraws it when the store stops.
-    fn attach(&self, _: &Settings, handle: Arc<dyn StoreHandle>, _: &Monitor) -> Result<Box<dyn Any>, NodeError> {
-        self.store.send_modify(|store| store.handle = Some(handle));
+    fn attach(&self, _: &Settings, handle: Arc<dyn StoreHandle>, monitor: &Monitor) -> Result<Box<dyn Any>, NodeError> {
+        self.store.send_modify(|store| {
+            store.handle = Some(handle);
+            store.monitor = monitor.clone();
+        });
         Ok(Box::new(StoreGuard { store: self.store.clone(), leader: self.leader.clone() }))
     }
 
     fn on_ready(&self, ready: &ReadyInfo<'_>) {
         self.phase.send_replace(Phase::Running { metrics: ready.metrics });
+    }
+
+    /// Ends the streams of commands, whose answers come from the diverged state.
+    fn on_suspended(&self) {
+        self.feed.disconnect_readers();
     }
 
     /// Publishes the store's progress and any change of leader.

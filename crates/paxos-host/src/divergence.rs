@@ -1,0 +1,122 @@
+//! Decides whether a node may serve clients after it has found that its state differs from a peer's.
+//!
+//! A difference doesn't show which of the two nodes is wrong, so it puts the node's state in *doubt*. The doubt ends
+//! once a quorum of the voters has the node's digest at that slot or a later one, and until then the node is
+//! *suspended*. The quorum must suffice for both phases of the protocol. Any two such quorums overlap, so at most one
+//! of several different states is served.
+//!
+//! A suspended node keeps voting and applying the log, because the log doesn't depend on its state.
+
+use alloc::collections::BTreeMap;
+
+use paxos_messages::Slot;
+use paxos_process::{NodeId, NodeSet};
+use paxos_quorums::Quorums;
+
+/// Tracks how one node's state compares with its peers' states.
+#[derive(Clone, Debug)]
+pub struct DivergenceTracker {
+    node: NodeId,
+    /// The latest comparison with each peer, over the current connection.
+    comparisons: BTreeMap<NodeId, Comparison>,
+    /// The slot of the latest difference for which no quorum has confirmed this node's state.
+    doubt: Option<Slot>,
+    /// Whether the doubt had already arisen before the current round of comparisons.
+    is_doubt_old: bool,
+}
+
+/// The result of comparing a node's state with a peer's.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Comparison {
+    /// The first slot that the compared states don't include.
+    pub slot: Slot,
+    /// Whether the two states are the same.
+    pub is_equal: bool,
+    /// The peer's digest, or `None` if the peer is a leader that has lost the slot.
+    pub peer_digest: Option<u64>,
+}
+
+/// Whether a node serves clients.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Decision {
+    /// The node serves clients.
+    Serve,
+    /// The node must not respond to reads, writes or watches.
+    Suspend {
+        /// The slot from which a quorum must share the node's state. The node must remember it across a restart.
+        since: Slot,
+        /// A quorum that shares another state, or the empty set. A suspended leader transfers leadership to it.
+        successors: NodeSet,
+    },
+}
+
+impl DivergenceTracker {
+    /// Creates the tracker for `node`. `suspended_since` is the slot of a [suspension](Decision::Suspend) that was in
+    /// effect when the node last stopped.
+    pub const fn new(node: NodeId, suspended_since: Option<Slot>) -> Self {
+        Self { node, comparisons: BTreeMap::new(), doubt: suspended_since, is_doubt_old: suspended_since.is_some() }
+    }
+
+    /// Records a comparison with `peer`, unless a later slot has already been compared.
+    pub fn record(&mut self, peer: NodeId, comparison: Comparison) {
+        if self.comparison(peer).is_some_and(|previous| comparison.slot < previous.slot) {
+            return;
+        }
+
+        // Only a new difference raises a doubt. Otherwise, one diverged peer would do so at every slot.
+        if !comparison.is_equal && !self.different_peers().contains(peer) {
+            self.doubt = self.doubt.max(Some(comparison.slot));
+        }
+        self.comparisons.insert(peer, comparison);
+    }
+
+    /// Forgets the comparison with a peer that has disconnected, because it may come back with other data. A doubt that
+    /// the peer has raised remains.
+    pub fn forget(&mut self, peer: NodeId) {
+        self.comparisons.remove(&peer);
+    }
+
+    /// Returns the latest comparison with `peer`.
+    pub fn comparison(&self, peer: NodeId) -> Option<Comparison> {
+        self.comparisons.get(&peer).copied()
+    }
+
+    /// Returns the peers whose state differs from this node's.
+    pub fn different_peers(&self) -> NodeSet {
+        self.peers_where(|comparison| !comparison.is_equal)
+    }
+
+    /// Ends a round of comparisons with the `connected` peers, and decides whether the node serves clients.
+    pub fn end_round(&mut self, quorums: &Quorums, connected: NodeSet) -> Decision {
+        let Some(since) = self.doubt else { return Decision::Serve };
+        let is_quorum = |nodes| quorums.is_phase1(nodes) && quorums.is_phase2(nodes);
+
+        let matching_peers = self.peers_where(|comparison| comparison.is_equal && comparison.slot >= since);
+        if is_quorum(matching_peers.with(self.node)) {
+            self.doubt = None;
+            self.is_doubt_old = false;
+            return Decision::Serve;
+        }
+
+        // Nodes compute their digests at slightly different times. If the peers that haven't reported yet could
+        // complete a quorum, they get one more round, so that one diverged node doesn't interrupt the healthy ones.
+        let may_match = connected.difference(self.different_peers()).with(self.node);
+        let is_first_round = !self.is_doubt_old;
+        self.is_doubt_old = true;
+        if is_first_round && is_quorum(may_match) {
+            return Decision::Serve;
+        }
+
+        let differences = self.comparisons.values().filter(|comparison| !comparison.is_equal);
+        let mut groups = differences.map(|difference| self.peers_where(|comparison| comparison == difference));
+        let successors = groups.find(|group| is_quorum(*group)).unwrap_or_default();
+        Decision::Suspend { since, successors }
+    }
+
+    fn peers_where(&self, predicate: impl Fn(&Comparison) -> bool) -> NodeSet {
+        self.comparisons.iter().filter(|(_, comparison)| predicate(comparison)).map(|(peer, _)| *peer).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests;
