@@ -56,8 +56,8 @@ steps. It saves that run, and the last lines of output show how to reproduce it.
 shrinking with Ctrl-C, which saves the smallest run found so far.
 
 Exit code: 0 all checks passed in every run; 1 a check failed; 2 invalid arguments; 3 undecided: stopped before the \
-last run, none of the --faults occurred, all runs of the host ended early, or a client history was too hard to check; \
-4 the command could not finish.";
+last run, none of the --faults occurred, no run exposed the --mutant, all runs of the host ended early, or a client \
+history was too hard to check; 4 the command could not finish.";
 
 /// Simulate many seeds on all cores, injecting clock, network and disk faults
 #[derive(Args)]

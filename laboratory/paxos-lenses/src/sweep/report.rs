@@ -159,6 +159,9 @@ impl Report {
         } else if self.lacks_requested_faults() {
             let help = "help: run more seeds, or allow other faults. For example, a torn write requires a crash";
             Some(format!("no violation was found, but none of the faults in --faults occurred\n{help}"))
+        } else if let Some(mutant) = &self.mutant {
+            let help = "help: run more seeds, or allow the faults that the bug needs";
+            Some(format!("no violation was found, so these runs didn't expose the bug in {mutant}\n{help}"))
         } else {
             None
         }
