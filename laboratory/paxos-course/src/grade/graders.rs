@@ -51,10 +51,14 @@ impl<'a> Graders<'a> {
             compiler.prepare(&unconfined.write_program(lab, lab.solution)?)?;
         }
         let confined = Self { compiler: Some(Arc::new(compiler)), ..unconfined };
-        let Err(error) = confined.check_solutions(labs) else { return Ok(confined) };
+        if confined.check_solutions(labs).is_ok() {
+            return Ok(confined);
+        }
 
-        // The sandbox is to blame only if the solutions pass without it.
+        // The sandbox is to blame only if the solutions pass without it, and then fail in it again. A single failure
+        // may be a timeout on a busy machine.
         unconfined.check_solutions(labs)?;
+        let Err(error) = confined.check_solutions(labs) else { return Ok(confined) };
         accept_unconfined(flags, &error.context("this machine's compiler or linker doesn't work in the sandbox"))?;
         Ok(unconfined)
     }
