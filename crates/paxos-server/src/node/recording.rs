@@ -1,23 +1,16 @@
 //! Records a node's run to a file in the `paxos-run/1` format, so that it can be replayed. A recording holds the events
 //! that the protocol handles, its outputs and its disk operations.
 
-use std::{
-    collections::BTreeMap,
-    fmt::Display,
-    fs::File,
-    io::{BufRead as _, BufReader, Read as _},
-    path::Path,
-    sync::Arc,
-};
+use std::{collections::BTreeMap, fmt::Display, fs::File, io::Read as _, path::Path, sync::Arc};
 
-use anyhow::{Context as _, ensure};
+use anyhow::{Context as _, bail, ensure};
 use paxos_messages::Observed;
 use paxos_node::{Observer, private_file};
 use paxos_process::{EventOf, NodeId, NodeSet, TimerOp};
 use paxos_quorums::Quorums;
 use paxos_run::{Header, Recorder};
 use serde::Serialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 use tracing::error;
 
 use super::owner::Owner;
@@ -51,7 +44,9 @@ impl<O> RecordingObserver<O> {
         owner: Arc<dyn Owner>,
         inner: O,
     ) -> anyhow::Result<Self> {
-        check_contents(file, node)?; // by now, the node may have created one of its own files under this name
+        // By now, the node may have created one of its own files under this name.
+        check_contents(file, node, protocol, &quorums)?;
+
         let output = open_for_append(file).with_context(|| format!("cannot write {}", file.display()))?;
         let header: Header = Header { quorums, options, ..Header::new(protocol, member_count(&quorums))? };
         Ok(Self { node, recorder: Some((Recorder::of_node(output, &header, node, record_count), owner)), inner })
@@ -77,7 +72,13 @@ impl<O> RecordingObserver<O> {
 ///
 /// Fails if the members aren't numbered consecutively from 1, if the file's directory doesn't exist, or if the file
 /// holds anything but a recording of `node`.
-pub(crate) fn check_recordable(file: &Path, node: NodeId, data_dir: &Path, quorums: &Quorums) -> anyhow::Result<()> {
+pub(crate) fn check_recordable(
+    file: &Path,
+    node: NodeId,
+    data_dir: &Path,
+    protocol: &str,
+    quorums: &Quorums,
+) -> anyhow::Result<()> {
     let count = member_count(quorums);
     let members = quorums.members();
     ensure!(
@@ -88,30 +89,58 @@ pub(crate) fn check_recordable(file: &Path, node: NodeId, data_dir: &Path, quoru
     let directory = file.parent().filter(|directory| !directory.as_os_str().is_empty());
     let directory_exists = directory.is_none_or(|directory| directory.is_dir() || directory == data_dir);
     ensure!(directory_exists, "cannot write {}: its directory does not exist", file.display());
-    check_contents(file, node)
+    check_contents(file, node, protocol, quorums)
 }
 
-/// Checks that appending to `path` can't damage anything: the file must be new or empty, or a recording of `node`.
-fn check_contents(path: &Path, node: NodeId) -> anyhow::Result<()> {
-    if !path.is_file() {
-        return Ok(());
-    }
+/// Checks that appending to `path` can't damage anything: the file must be new or empty, or a recording of `node` with
+/// the same protocol and members.
+fn check_contents(path: &Path, node: NodeId, protocol: &str, quorums: &Quorums) -> anyhow::Result<()> {
+    let Some(header) = earlier_header(path, node)? else { return Ok(()) };
 
-    let mut first_line = Vec::new();
-    File::open(path)
-        .and_then(|file| BufReader::new(file.take(MAX_HEADER_BYTES)).read_until(b'\n', &mut first_line))
-        .with_context(|| format!("cannot read {}", path.display()))?;
-
-    let header: Value = serde_json::from_slice(&first_line).unwrap_or_default();
-    let is_own_recording = header["format"] == "paxos-run/1" && header["node"] == node.to_string();
+    let members: Vec<String> = quorums.members().iter().map(|member| member.to_string()).collect();
     ensure!(
-        first_line.is_empty() || is_own_recording,
-        "cannot append to {}, because it isn't a recording of {node}\nhelp: move the file away, or choose another path \
-         for --record",
+        header["protocol"] == protocol && header["members"] == json!(members),
+        "cannot append to {}, because it was recorded in another cluster\n{CHOOSE_ANOTHER_FILE}",
         path.display()
     );
     Ok(())
 }
+
+/// Returns the first complete header in the recording at `path`, or `None` if the file is new or has none yet.
+///
+/// # Errors
+///
+/// Fails if the file holds anything but a recording of `node`.
+fn earlier_header(path: &Path, node: NodeId) -> anyhow::Result<Option<Value>> {
+    if !path.is_file() {
+        return Ok(None);
+    }
+
+    let mut start = Vec::new();
+    File::open(path)
+        .and_then(|file| file.take(MAX_HEADER_BYTES).read_to_end(&mut start))
+        .with_context(|| format!("cannot read {}", path.display()))?;
+
+    for line in start.split(|byte| *byte == b'\n').filter(|line| !line.is_empty()) {
+        match serde_json::from_slice::<Value>(line) {
+            Ok(header) if header["format"] == "paxos-run/1" && header["node"] == node.to_string() => {
+                return Ok(Some(header));
+            }
+            // A crash or a full disk cut this header short, and the next run started on a new line.
+            Err(error) if error.is_eof() && line.starts_with(HEADER_START) => {}
+            _ => bail!(
+                "cannot append to {}, because it isn't a recording of {node}\n{CHOOSE_ANOTHER_FILE}",
+                path.display()
+            ),
+        }
+    }
+    Ok(None)
+}
+
+const CHOOSE_ANOTHER_FILE: &str = "help: move the file away, or choose another path for --record";
+
+/// The first bytes of every header.
+const HEADER_START: &[u8] = br#"{"disk":"#;
 
 /// Far more than the first line of a recording needs.
 const MAX_HEADER_BYTES: u64 = 1 << 16;

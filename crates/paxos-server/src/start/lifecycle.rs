@@ -221,7 +221,8 @@ impl Lifecycle {
         };
 
         if let Some(file) = &settings.config.record {
-            recording::check_recordable(file, settings.id, &settings.data_dir, &plan.initial_members)
+            let protocol = settings.protocol.world();
+            recording::check_recordable(file, settings.id, &settings.data_dir, protocol, &plan.initial_members)
                 .map_err(|error| NodeError::Config(format!("{error:#}")))?;
         }
 
