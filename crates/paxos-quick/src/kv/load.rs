@@ -27,8 +27,7 @@ use crate::{
 
 /// Generate read and write load from many concurrent clients and measure the latency
 ///
-/// The load never touches your keys. Its own keys start with `run-` and a number that is random for each run, and they
-/// stay in the store afterwards.
+/// The load never touches your keys. Its own keys start with `paxos-load/`, and stay in the store for the next load.
 #[derive(clap::Args)]
 #[command(after_help = include_str!("load.txt"))]
 pub(super) struct LoadCommand {
@@ -54,7 +53,8 @@ pub(super) struct LoadCommand {
     /// Percentage of operations that are reads
     #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u64).range(..=100))]
     reads: u64,
-    /// Write the client history to this file, in the paxos-history/1 format
+    /// Write the client history to this file, in the paxos-history/1 format. The load then uses new keys, so that the
+    /// history can be checked regardless of earlier writes
     #[arg(long, value_name = "FILE")]
     history: Option<PathBuf>,
     #[command(flatten)]
@@ -66,8 +66,7 @@ impl LoadCommand {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         self.check_history_file().map_err(invalid)?;
 
-        // Fresh keys leave the user's data alone, and the linearizability checker assumes that keys start without values.
-        let key_prefix = format!("run-{:016x}-", RandomState::new().hash_one(process::id()));
+        let key_prefix = self.key_prefix();
         let plan = Plan {
             config: self.target.unbound_config()?,
             clients: self.clients,
@@ -125,6 +124,18 @@ impl LoadCommand {
     fn check_history_file(&self) -> Result<(), String> {
         let Some(history) = &self.history else { return Ok(()) };
         self.target.cluster_files().iter().try_for_each(|input| check_not_input("history", history, input))
+    }
+
+    /// Returns the prefix that keeps the load's keys apart from the user's.
+    ///
+    /// Loads share their keys, so that repeating one doesn't fill the store, and reads find what an earlier load wrote.
+    /// A history needs fresh keys, because the linearizability checker assumes that keys start without values.
+    fn key_prefix(&self) -> String {
+        if self.history.is_some() {
+            format!("{KEY_PREFIX}{:016x}-", RandomState::new().hash_one(process::id()))
+        } else {
+            KEY_PREFIX.to_owned()
+        }
     }
 
     /// Builds the workload's mix of operations from the flags.
@@ -203,6 +214,8 @@ impl LoadCommand {
         }
     }
 }
+
+const KEY_PREFIX: &str = "paxos-load/";
 
 const NANOS_PER_SECOND: u64 = 1_000_000_000;
 
