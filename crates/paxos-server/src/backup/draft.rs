@@ -85,7 +85,7 @@ impl Draft {
         }
 
         let mut backup = Backup::new(&self.summary, self.content)?;
-        backup.has_log = self.origin != Origin::State;
+        backup.has_log = Some(self.origin != Origin::State);
         Ok(backup)
     }
 }

@@ -34,8 +34,9 @@ pub struct Backup {
     /// Whether this backup was built by [`prepared`](Self::prepared), which makes a backup of the coordination service
     /// safe to restore.
     pub(super) is_prepared: bool,
-    /// Whether the backup is known to be a copy of a node's log, which may hold deleted and overwritten values.
-    pub(crate) has_log: bool,
+    /// Whether the backup is a copy of a node's log, which may hold deleted and overwritten values. `None` if the file
+    /// doesn't show this.
+    pub(crate) has_log: Option<bool>,
 }
 
 impl Backup {
@@ -184,9 +185,15 @@ impl Backup {
         let fits_size_limit = Incoming::may_travel(&snapshot);
         let has_valid_snapshot = (snapshot_end == 0) == snapshot.is_empty() && fits_size_limit;
         let is_valid = has_valid_slots && has_valid_snapshot && unread.is_empty();
+
+        // A log may consist only of a snapshot. Unlike the key-value store's, another machine's snapshot can hold old
+        // values, such as the coordination service's history.
+        let has_entries = snapshot_end < end;
+        let has_log = (has_entries || summary.machine.is_none()).then_some(has_entries);
+
         is_valid.then_some(Self {
             summary,
-            has_log: snapshot_end < end,
+            has_log,
             content: Content { snapshot_end, snapshot, entries, program },
             encoded,
             is_prepared: false,

@@ -196,7 +196,7 @@ impl Save {
             fields["knows"] = staleness_json;
             text = format!("{text}\n{staleness_text}");
         }
-        if backup.has_log && !self.check && !self.include_log {
+        if backup.has_log == Some(true) && !self.check && !self.include_log {
             let node = backup.summary().node;
             text =
                 format!("{text}\n{node} runs a version that can only send its log. Upgrade it to leave the log out.");
@@ -422,7 +422,7 @@ impl Description {
         });
 
         let keys_text = keys.map(|count| format!("Keys: {}. ", grouped(count))).unwrap_or_default();
-        let log_text = if backup.has_log { LOG_NOTE } else { "" };
+        let log_text = if backup.has_log == Some(true) { LOG_NOTE } else { "" };
         Ok(Self { fields, text: format!("{summary}\n{log_text}{keys_text}Checksum: {checksum}"), checksum })
     }
 
