@@ -40,7 +40,15 @@ pub(crate) fn resolve(
                     Ok(resolved) => !resolved.iter().any(is_loopback),
                     // A peer whose name can't be resolved in time counts as remote, unless this node would then refuse
                     // to start. A slow lookup must not stop a local cluster that has no key.
-                    Err(_) => may_serve_network,
+                    Err(_) if may_serve_network => true,
+                    Err(error) => {
+                        warn!(
+                            target: "paxos::node",
+                            %node, %peer, %error, "cannot resolve a peer's name, so this node assumes that the peer is \
+                                                   on this machine. If it isn't, restart this node with --key"
+                        );
+                        false
+                    }
                 };
                 let is_host_name = own_address.to_string().parse::<SocketAddr>().is_err();
                 let address = choose_address(&addresses, || is_host_name && peers.values().any(is_remote));
