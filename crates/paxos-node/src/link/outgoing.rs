@@ -201,7 +201,7 @@ impl Link {
             other => other.inspect(|_| {
                 let node = self.context.identity.node;
                 let to = self.peer;
-                warn!(target: "paxos::link", %node, %to, ?reason, "TLS failed, so this link is not encrypted");
+                warn!(target: "paxos::link", %node, %to, ?reason, "TLS failed, so this link doesn't use it");
             }),
         }
     }

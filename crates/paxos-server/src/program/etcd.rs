@@ -87,7 +87,7 @@ const NODE_HELP: &str = "Examples:
   To restart a stopped node of `cargo paxos etcd`, use the cluster's configuration file:
     cargo paxos etcd node --config paxos-etcd/cluster.toml --id 2
   To start the first of three machines for the first time:
-    cargo paxos etcd node --config cluster.toml --id 1 --new-cluster
+    paxos-etcd node --config cluster.toml --id 1 --new-cluster
   Each machine needs this cluster.toml, a certificate for its address, and a copy of the key
   from `(umask 077; openssl rand -hex 32 > key)`. Clients need a certificate signed by ca.pem:
     cluster = \"shop\"
