@@ -233,15 +233,25 @@ fn check_subcommands_and_options(step: &Step, shell: &mut Shell) -> Result<(), S
         _ => return Ok(()),
     };
 
-    static HELP_CACHE: Mutex<BTreeMap<String, (i32, String)>> = Mutex::new(BTreeMap::new());
-    let run_help = |command: &String| shell.call(&["whole", &format!("{command} --help")]);
-    let (code, help) = HELP_CACHE.lock().unwrap().entry(command).or_insert_with_key(run_help).clone();
-
+    let (code, help) = help_for(&command, shell);
     let mut options = words.filter(|word| word.starts_with("--")).filter_map(|word| word.split('=').next());
     match options.find(|option| !help.split([' ', '\n', '=', '[', ',']).any(|word| word == *option)) {
         _ if code != 0 => Err(help),
         Some(option) => Err(format!("its help has no option {option}")),
         None => Ok(()),
+    }
+}
+
+/// Returns the exit code and the output of `--help` for `command`, which may end with positional values.
+fn help_for(command: &str, shell: &mut Shell) -> (i32, String) {
+    static HELP_CACHE: Mutex<BTreeMap<String, (i32, String)>> = Mutex::new(BTreeMap::new());
+    let run_help = |command: &String| shell.call(&["whole", &format!("{command} --help")]);
+    let (code, help) = HELP_CACHE.lock().unwrap().entry(command.to_owned()).or_insert_with_key(run_help).clone();
+
+    // A command rejects `--help` as long as it has a positional value.
+    match command.rsplit_once(' ') {
+        Some((shorter, _)) if help.contains("to use '--help' as an option") => help_for(shorter, shell),
+        _ => (code, help),
     }
 }
 

@@ -114,7 +114,7 @@ fn help_can_be_requested_together_with_options() {
         "trace -o a.svg -h",
         "trace -oa.svg -h",
         "trace --output a.svg -h",
-        "demo -v -h",
+        "demo -q -h",
         "lab --dir labs check --help",
         "sweep raft --seeds 0..1 --help",
         "sim --protocol raft --help",
