@@ -62,8 +62,12 @@ async fn replayed_bytes_are_rejected_on_any_connection() {
     assert!(response.contains("the caller does not have the cluster key"), "{response:?}");
 
     client.stream.write_all(&frames).await.unwrap();
+    let _admission = client.read_payload().await.unwrap();
+    client.inbound.finish_handshake(outcome.incoming);
     let mut response = Vec::new();
-    client.stream.read_to_end(&mut response).await.unwrap();
+    while let Ok(payload) = client.read_payload().await {
+        response.extend(payload);
+    }
     let response = String::from_utf8_lossy(&response);
     assert!(response.contains("a frame has an invalid authentication tag"), "{response:?}");
 
