@@ -86,7 +86,7 @@ mod tests {
     #[test]
     fn every_file_option_is_a_known_output_or_input() {
         let inputs = "baseline cacert cert cert-file check client-key config from input key key-file peer-cert-file \
-                      peer-key-file peer-trusted-ca-file schedule trusted-ca-file";
+                      peer-key-file peer-trusted-ca-file same-as schedule trusted-ca-file";
 
         let mut commands = vec![crate::command(&Laboratory::NONE)];
         while let Some(command) = commands.pop() {
