@@ -136,6 +136,10 @@ impl<S: State> StoreNode for Service<multi::Replica<Batch>, S> {
         (ballot.map(ToString::to_string), slot)
     }
 
+    fn carries_snapshot(message: &Message<Batch>) -> bool {
+        matches!(message, Message::Snapshot(_) | Message::SnapshotAndMembers(..))
+    }
+
     fn comparable(&self) -> Option<&dyn paxos_kv::Comparable> {
         Some(self.machine())
     }
@@ -225,6 +229,10 @@ impl<S: State> StoreNode for Service<raft::Replica<Batch>, S> {
         (message.term().map(|term| term.to_string()), slot)
     }
 
+    fn carries_snapshot(message: &raft::Message<Batch>) -> bool {
+        matches!(message, raft::Message::InstallSnapshot { .. } | raft::Message::InstallSnapshotAndMembers { .. })
+    }
+
     fn comparable(&self) -> Option<&dyn paxos_kv::Comparable> {
         Some(self.machine())
     }
@@ -266,6 +274,10 @@ impl<S: State> StoreNode for Service<OfBasic<Batch>, S> {
         instance_ballot_and_slot(message)
     }
 
+    fn carries_snapshot(message: &instances::Message<Batch>) -> bool {
+        matches!(message, instances::Message::Snapshot(_))
+    }
+
     fn comparable(&self) -> Option<&dyn paxos_kv::Comparable> {
         Some(self.machine())
     }
@@ -296,6 +308,10 @@ impl<S: State> StoreNode for Service<OfFast<Batch>, S> {
 
     fn about(message: &instances::Message<Batch>) -> (Option<String>, Option<Slot>) {
         instance_ballot_and_slot(message)
+    }
+
+    fn carries_snapshot(message: &instances::Message<Batch>) -> bool {
+        matches!(message, instances::Message::Snapshot(_))
     }
 
     fn comparable(&self) -> Option<&dyn paxos_kv::Comparable> {

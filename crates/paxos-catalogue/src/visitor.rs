@@ -271,6 +271,11 @@ pub trait StoreNode:
         self
     }
 
+    /// Whether this message carries a part of a snapshot.
+    fn carries_snapshot(_message: &Self::Message) -> bool {
+        false
+    }
+
     /// Returns the snapshot part that this record contains, if any.
     fn part(_record: &Self::Record) -> Option<&SnapshotPart> {
         None

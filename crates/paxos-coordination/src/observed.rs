@@ -143,6 +143,10 @@ mod catalogue {
             InnerService::<S>::recovers(record)
         }
 
+        fn carries_snapshot(message: &Message) -> bool {
+            matches!(message, Message::Log(message) if InnerService::<S>::carries_snapshot(message))
+        }
+
         /// Returns the snapshot part that `record` contains.
         fn part(record: &Self::Record) -> Option<&SnapshotPart> {
             <InnerService<S> as StoreNode>::part(record)

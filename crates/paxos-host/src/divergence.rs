@@ -6,6 +6,9 @@
 //! of several different states is served.
 //!
 //! A suspended node keeps voting and applying the log, because the log doesn't depend on its state.
+//!
+//! A node in doubt must not send snapshots. A peer that installed one would count towards the quorum, although it has
+//! only copied the state.
 
 use alloc::collections::BTreeMap;
 
@@ -84,6 +87,11 @@ impl DivergenceTracker {
     /// Returns the peers whose state differs from this node's.
     pub fn different_peers(&self) -> NodeSet {
         self.peers_where(|comparison| !comparison.is_equal)
+    }
+
+    /// Whether this node has found a difference, and no quorum has confirmed its state since.
+    pub const fn is_in_doubt(&self) -> bool {
+        self.doubt.is_some()
     }
 
     /// Ends a round of comparisons with the `connected` peers, and decides whether the node serves clients.

@@ -139,6 +139,10 @@ impl<'a, P: Process, N: Outbox<P::Message>, A: Answers<P>, O: Observer<P>> Drive
 
         let mut has_sent_to_peers = false;
         for Outgoing { to, message } in messages.drain(..) {
+            if self.local.withholds(&message) {
+                continue;
+            }
+
             self.observer.sending(to, &message);
             let peers = to.without(self.id);
             if !peers.is_empty() {

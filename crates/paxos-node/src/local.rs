@@ -142,6 +142,11 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
         }
     }
 
+    /// Returns whether to drop `message` instead of sending it. See [`Answers::withholds`].
+    pub(crate) fn withholds(&mut self, message: &P::Message) -> bool {
+        self.answers.withholds(message)
+    }
+
     /// Adds a snapshot request to `batch`, if the process can take snapshots.
     pub(crate) fn request_snapshot(&self, batch: &mut Vec<EventOf<P>>) {
         batch.extend(self.answers.snapshot().map(Event::Request));

@@ -32,6 +32,13 @@ pub trait Answers<P: Process> {
         None
     }
 
+    /// Returns whether to drop `message` instead of sending it. The process can't tell this from a loss in the network.
+    /// By default, every message is sent.
+    fn withholds(&mut self, message: &P::Message) -> bool {
+        let _ = message;
+        false
+    }
+
     /// Returns whether to drop a local `request` (one from the same program) if its caller stops waiting before the
     /// request reaches the process. By default, the process still receives it.
     fn ends_with_caller(&self, request: &Self::Ask) -> bool {

@@ -209,7 +209,9 @@ impl StateComparer {
         let current_quorums = self.monitor.readiness().members.map(|configuration| configuration.members.quorums);
         let Some(quorums) = self.fixed_quorums.or(current_quorums) else { return };
 
-        match self.tracker.end_round(&quorums, connected) {
+        let decision = self.tracker.end_round(&quorums, connected);
+        self.monitor.set_in_doubt(self.tracker.is_in_doubt());
+        match decision {
             Decision::Serve => self.resume(),
             Decision::Suspend { since, successors } => {
                 self.suspend(since);

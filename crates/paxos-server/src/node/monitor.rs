@@ -34,6 +34,8 @@ pub(crate) struct Monitor {
     /// Whether the node serves no clients because its state has diverged. Every request reads this, so it isn't behind
     /// the lock.
     is_suspended: Arc<AtomicBool>,
+    /// Whether the node has found a difference, and no quorum has confirmed its state since.
+    is_in_doubt: Arc<AtomicBool>,
     /// Whether this clone is in the middle of observing a batch of events.
     is_in_batch: bool,
 }
@@ -53,7 +55,13 @@ impl Monitor {
     /// log before this start.
     pub(crate) fn new(meter: ReadinessMeter, last_write: Option<SystemTime>) -> Self {
         let state = MonitorState { meter, gate: ChangeGate::default(), stats: None, clock_origin: Instant::now() };
-        Self { state: Arc::new(Mutex::new(state)), last_write, is_suspended: Arc::default(), is_in_batch: false }
+        Self {
+            state: Arc::new(Mutex::new(state)),
+            last_write,
+            is_suspended: Arc::default(),
+            is_in_doubt: Arc::default(),
+            is_in_batch: false,
+        }
     }
 
     /// Gives the monitor access to the event loop's counters, which show the state of the node's connections.
@@ -80,6 +88,15 @@ impl Monitor {
 
     pub(crate) fn set_suspended(&self, is_suspended: bool) {
         self.is_suspended.store(is_suspended, SeqCst);
+    }
+
+    /// Whether the node's state may be wrong. A doubt starts shortly before a suspension, and lasts as long.
+    pub(crate) fn is_in_doubt(&self) -> bool {
+        self.is_in_doubt.load(SeqCst) || self.is_suspended()
+    }
+
+    pub(crate) fn set_in_doubt(&self, is_in_doubt: bool) {
+        self.is_in_doubt.store(is_in_doubt, SeqCst);
     }
 
     /// Returns the readiness that all the node's ports report, given whether the process has just responded to a

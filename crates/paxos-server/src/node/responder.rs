@@ -7,6 +7,7 @@
 
 use std::{
     collections::BTreeMap,
+    mem::replace,
     sync::{Arc, OnceLock},
     time::Instant,
 };
@@ -69,6 +70,8 @@ pub(crate) struct Responder {
     downloads: Downloads,
     /// When this node last requested a leadership transfer because its disk was slow.
     last_transfer_at: Option<Instant>,
+    /// Whether the latest snapshot part was withheld, which the node logs only for the first of a series.
+    is_withholding: bool,
 }
 
 impl Responder {
@@ -136,6 +139,23 @@ impl<P: StoreNode> Answers<P> for Responder {
         let WireRequest::Ask(request) = request else { return None };
         let is_rejected = self.monitor.is_suspended() && suspension::needs_state(request);
         is_rejected.then(|| suspension::rejection_reason(self.program.is_some()))
+    }
+
+    /// Withholds snapshots while the node's state is in doubt. A peer that installed one would have the same digest,
+    /// and so confirm a state that it has only copied.
+    fn withholds(&mut self, message: &P::Message) -> bool {
+        if !P::carries_snapshot(message) {
+            return false;
+        }
+
+        let was_withholding = replace(&mut self.is_withholding, self.monitor.is_in_doubt());
+        if self.is_withholding && !was_withholding {
+            warn!(
+                target: "paxos::node", node = %self.monitor.readiness().node,
+                "withholding a snapshot that a peer needs, because no quorum has confirmed this node's state"
+            );
+        }
+        self.is_withholding
     }
 
     /// Whether a local request is dropped if its caller stops waiting before the process receives it. `ReadStale` is

@@ -1,12 +1,15 @@
 //! Tests a node of the key-value store whose state has diverged.
 
-use std::fs;
+use std::fs::{self, File};
 
 use paxos_testbed::corrupt_undetectably;
 
 use crate::{
     old_copies::{kv_ok, start_store},
-    support::{EXIT_FAILURE, EXIT_NEGATIVE, assert_exit, eventually, paxos, run, succeeds_with_retries},
+    support::{
+        Cluster, EXIT_FAILURE, EXIT_NEGATIVE, assert_exit, eventually, extra_options, paxos, run, succeeds,
+        succeeds_with_retries,
+    },
 };
 
 #[test]
@@ -14,19 +17,9 @@ fn a_diverged_node_serves_no_reads_until_it_is_rebuilt() {
     let mut cluster = start_store("multi");
     let n3_address = cluster.addresses[2].clone();
     let stale_read = || paxos(&format!("kv get colour --stale --to {n3_address}"));
-    let n3_has_the_value = || run(&mut stale_read()).1 == "turquoise\n";
 
-    // The second write makes n3 store the first one, and the fact that it is chosen.
-    let log_file = cluster.data_dir(3).join("wal");
-    kv_ok(&cluster, "put colour turquoise");
-    eventually("n3 has applied the value", n3_has_the_value);
-    kv_ok(&cluster, "put other afterwards");
-    eventually("n3 has stored both", || String::from_utf8_lossy(&fs::read(&log_file).unwrap()).contains("afterwards"));
-
-    cluster.kill(3);
-    corrupt_undetectably(&log_file, "turquoise");
-    assert!(cluster.start(3));
-    eventually("n3 is suspended", || cluster.log(3).contains("n3 has stopped serving clients"));
+    store_colour(&cluster);
+    corrupt_n3(&mut cluster);
 
     assert_exit(&mut stale_read(), EXIT_FAILURE, &["has diverged"]);
     assert_eq!(succeeds_with_retries(&mut cluster.kv_command("get colour")), "turquoise\n");
@@ -37,5 +30,56 @@ fn a_diverged_node_serves_no_reads_until_it_is_rebuilt() {
     cluster.kill(3);
     fs::remove_dir_all(cluster.data_dir(3)).unwrap();
     assert!(cluster.start(3));
-    eventually("n3 has recovered the value", n3_has_the_value);
+    eventually("n3 has recovered the value", || run(&mut stale_read()).1 == "turquoise\n");
+}
+
+#[test]
+fn a_copy_of_a_state_in_doubt_cannot_confirm_it() {
+    for protocol in ["multi", "raft"] {
+        let mut cluster = start_store(protocol);
+        kv_ok(&cluster, "put first value");
+        cluster.kill(3);
+        assert!(cluster.start_with(3, extra_options("--checkpoint-past 1")));
+        cluster.kill(2);
+
+        // These writes make n3 replace the start of its log with a snapshot, which n2 will need.
+        let large_value = cluster.data_dir(1).with_extension("value");
+        fs::write(&large_value, [b'x'; 200_000]).unwrap();
+        for _ in 0..110 {
+            eventually("the write succeeds", || {
+                let mut put = cluster.kv_command("put large -");
+                put.stdin(File::open(&large_value).unwrap()).output().unwrap().status.success()
+            });
+        }
+        store_colour(&cluster);
+        corrupt_n3(&mut cluster);
+        eventually("n1 is suspended", || cluster.log(1).contains("n1 has stopped serving clients"));
+
+        // n2 will ask the leader, so give that role to the node with the wrong state.
+        kv_ok(&cluster, "transfer 3");
+        assert!(cluster.start(2));
+        let has_logged = |text| [1, 3].into_iter().any(|node| cluster.log(node).contains(text));
+        eventually("n2 has asked for a snapshot", || has_logged("withholding") || has_logged("serving clients again"));
+        assert!(!has_logged("serving clients again"), "{protocol}");
+    }
+}
+
+/// Writes a value, and waits until n3 has stored it.
+fn store_colour(cluster: &Cluster) {
+    let mut stale_read = paxos(&format!("kv get colour --stale --to {}", cluster.addresses[2]));
+    let log_file = cluster.data_dir(3).join("wal");
+
+    // The second write makes n3 store the first one, and the fact that it is chosen.
+    kv_ok(cluster, "put colour turquoise");
+    eventually("n3 has applied the value", || run(&mut stale_read).1 == "turquoise\n");
+    kv_ok(cluster, "put other afterwards");
+    eventually("n3 has stored both", || String::from_utf8_lossy(&fs::read(&log_file).unwrap()).contains("afterwards"));
+}
+
+/// Restarts n3 with a different value from the one that [`store_colour`] wrote, and waits until it is suspended.
+fn corrupt_n3(cluster: &mut Cluster) {
+    cluster.kill(3);
+    corrupt_undetectably(&cluster.data_dir(3).join("wal"), "turquoise");
+    assert!(cluster.start(3));
+    eventually("n3 is suspended", || cluster.log(3).contains("n3 has stopped serving clients"));
 }
