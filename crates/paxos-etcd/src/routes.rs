@@ -160,7 +160,7 @@ pub(crate) const SERVED_BEFORE_CATCH_UP: [&str; 6] = [
 ];
 
 /// Returns whether a node serves this call even though its state has diverged. An operator needs these calls to inspect
-/// the node, save a backup and replace the node.
+/// the node and replace it. A backup fails later, with an error that `etcdctl` doesn't retry.
 pub(crate) fn is_served_while_suspended(path: &str) -> bool {
     let services = ["/etcdserverpb.Maintenance/", "/etcdserverpb.Cluster/", "/etcdserverpb.Auth/", "/grpc.health."];
     services.iter().any(|service| path.starts_with(service))

@@ -22,12 +22,18 @@ enum Freshness {
     NoLeader,
 }
 
-/// Waits until the node has applied all acknowledged writes, and fails if it can't.
+/// Waits until the node has applied all acknowledged writes, and fails if it can't or if its state has diverged.
 ///
 /// Rejections avoid the `Unavailable` code, because `etcdctl` would retry the call forever.
 pub(super) async fn check(node: &NodeHandle) -> Result<(), Status> {
     let id = node.shared.running.id;
     let reason = match try_catch_up(node).await {
+        _ if node.shared.port.is_suspended() => format!(
+            "the state of {id} has diverged, and no quorum shares it. Use another endpoint, or save the data of {id}, \
+             which may be wrong, with `{} backup FILE --node {}`",
+            program_of(Some(MACHINE)),
+            id.0
+        ),
         Freshness::Current => return Ok(()),
         Freshness::Behind => {
             format!("{id} has not caught up with the leader. Try again later, or use another endpoint")

@@ -53,7 +53,8 @@ fn a_diverged_node_ends_its_watches_and_serves_only_operators() {
     for node in [&n2, &n3] {
         node.wait_until_healthy();
     }
-    assert!(!read_response(&n1.start_call("/etcdserverpb.Maintenance/Snapshot", DEFAULT_HEADER, &Empty {})).is_empty());
+    let error = n1.call_expecting_error("/etcdserverpb.Maintenance/Snapshot", DEFAULT_HEADER, &Empty {});
+    assert!(error.contains("has diverged") && error.contains("backup FILE --node 1"), "{error}");
 
     // The other nodes serve the store, without the rejected write.
     let read = RangeRequest { serializable: false, ..local_read };

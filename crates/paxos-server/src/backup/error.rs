@@ -64,6 +64,8 @@ pub enum BackupError {
     NeedsCode(Option<String>),
     /// The current state can't be computed or encoded. Holds the reason.
     State(String),
+    /// The leader's state has diverged, so it may not be the cluster's state.
+    Diverged(NodeId),
 }
 
 impl BackupError {
@@ -133,6 +135,11 @@ impl fmt::Display for BackupError {
             Self::NoLeader(responses) => {
                 write!(f, "no backup was taken, because a complete backup needs a leader with a quorum ({responses})")
             }
+            Self::Diverged(node) => write!(
+                f,
+                "no backup was taken, because the state of the leader {node} has diverged, and no quorum shares it\n\
+                 help: save one node's data, which may be wrong, with `backup FILE --node ID`"
+            ),
             Self::NoMember(node) => write!(f, "{node} is not a known member of the cluster\nhelp: check the node ID"),
             Self::Outdated(node) => write!(
                 f,

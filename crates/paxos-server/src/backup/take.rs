@@ -28,6 +28,7 @@ use super::{
 use crate::{
     Protocol,
     data::programs,
+    node::suspension::REJECTION_REASON,
     operator::{
         formatting::each_inspected,
         inspect::{self, Inspected, inspect_members, silent_leader},
@@ -42,8 +43,8 @@ impl Backup {
     ///
     /// # Errors
     ///
-    /// Fails if the store doesn't support backups or if no leader sends its data. If the cluster has no quorum, use
-    /// [`of_node`](Self::of_node) instead.
+    /// Fails if the store doesn't support backups, if no leader sends its data, or if the leader's state has diverged.
+    /// If the cluster has no healthy quorum, use [`of_node`](Self::of_node) instead.
     pub fn of_cluster(config: &Config) -> Result<Self, BackupError> {
         Draft::of_cluster(config, Scope::State)?.finish()
     }
@@ -296,6 +297,16 @@ fn confirm_leader(config: &Config, leader: NodeId, deadline: Instant) -> Result<
     let Reply::Status(status) = send(Ask::Status)? else {
         return Err(unconfirmed_error(&"it did not send its status"));
     };
+
+    // A suspended leader confirms its leadership too, but it rejects every stale read.
+    match client.ask(&Ask::ReadStale(Query::Get { key: Bytes::default() }), deadline) {
+        Ok(Reply::Busy) => return Err(unconfirmed_error(&ClientError::Busy)),
+        Ok(_) => {}
+        Err(ClientError::Refused(reason)) if reason.contains(REJECTION_REASON) => {
+            return Err(BackupError::Diverged(leader));
+        }
+        Err(error) => return Err(unconfirmed_error(&error)),
+    }
 
     let operator_client = inspect::connect(config, leader, deadline).map_err(|error| unconfirmed_error(&error))?;
     Ok((operator_client, status.applied))

@@ -327,7 +327,8 @@ impl<M: StateMachine> Replicated<M> {
 
     /// Saves a [backup](crate::backup) to a new file while the node keeps running. The backup normally includes every
     /// command that completed before this call. If no quorum confirms that within the [deadline](Config::deadline), it
-    /// contains only what this node knows, so check [`Summary::is_complete`].
+    /// contains only what this node knows, so check [`Summary::is_complete`]. The backup of a node whose state has
+    /// diverged is never complete.
     ///
     /// # Errors
     ///

@@ -115,7 +115,7 @@ async fn without_a_healthy_quorum_nodes_serve_only_their_status_and_backups() {
     for node in &nodes {
         assert_names_divergence(node.read(|_| ()).await);
         node.status().await.unwrap();
-        assert!(node.backup(dir.path().join(format!("{}.backup", node.id()))).await.unwrap().is_complete);
+        assert!(!node.backup(dir.path().join(format!("{}.backup", node.id()))).await.unwrap().is_complete);
     }
 
     // A write would repair the states if it were executed.

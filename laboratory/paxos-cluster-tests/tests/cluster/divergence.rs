@@ -64,6 +64,25 @@ fn a_copy_of_a_state_in_doubt_cannot_confirm_it() {
     }
 }
 
+#[test]
+fn a_suspended_leader_can_only_be_backed_up_as_a_single_node() {
+    let mut cluster = start_store("multi");
+    store_colour(&cluster);
+    cluster.kill(2);
+    corrupt_n3(&mut cluster);
+    eventually("n1 is suspended", || cluster.log(1).contains("n1 has stopped serving clients"));
+
+    let file = cluster.data_dir(1).with_extension("backup");
+    let backup =
+        |options: &str| paxos(&format!("backup {} --to {} {options}", file.display(), cluster.addresses.join(",")));
+    eventually("the backup fails because of the divergence", || {
+        let (code, stdout, stderr) = run(&mut backup("--deadline 2s"));
+        assert_ne!(code, 0, "{stdout}");
+        stderr.contains("has diverged") && stderr.contains("backup FILE --node")
+    });
+    succeeds(&mut backup("--node 1"));
+}
+
 /// Writes a value, and waits until n3 has stored it.
 fn store_colour(cluster: &Cluster) {
     let mut stale_read = paxos(&format!("kv get colour --stale --to {}", cluster.addresses[2]));

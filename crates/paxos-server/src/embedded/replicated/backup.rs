@@ -18,7 +18,7 @@ use crate::{
 
 impl EmbeddedNode {
     /// Downloads a backup from this node and saves it to `path`. The backup is complete only if the node first catches
-    /// up with the leader.
+    /// up with the leader, and isn't suspended.
     pub(super) async fn backup(&self, path: PathBuf) -> Result<Summary, BackupError> {
         // Try to catch up with the leader. If that fails, the error can be ignored, because the backup's summary will
         // report that writes may be missing.
@@ -34,6 +34,11 @@ impl EmbeddedNode {
         if let Ok(slot) = catch_up.await {
             completeness = Completeness::Complete(slot);
             confirmed_slot = slot;
+        }
+
+        // A diverged state may lack acknowledged writes, even though the node has applied their slots.
+        if self.ensure_not_suspended().is_err() {
+            completeness = Completeness::Unknown;
         }
 
         // The slow, blocking work runs on another thread. Its requests are relayed through this future, so they stop
