@@ -11,6 +11,7 @@
 //! only copied the state.
 
 use alloc::collections::BTreeMap;
+use core::time::Duration;
 
 use paxos_messages::Slot;
 use paxos_process::{NodeId, NodeSet};
@@ -24,8 +25,8 @@ pub struct DivergenceTracker {
     comparisons: BTreeMap<NodeId, Comparison>,
     /// The slot of the latest difference for which no quorum has confirmed this node's state.
     doubt: Option<Slot>,
-    /// Whether the doubt had already arisen before the current round of comparisons.
-    is_doubt_old: bool,
+    /// When the grace period of the current doubt ends, or `None` if it hasn't started.
+    grace_deadline: Option<Duration>,
 }
 
 /// The result of comparing a node's state with a peer's.
@@ -57,7 +58,8 @@ impl DivergenceTracker {
     /// Creates the tracker for `node`. `suspended_since` is the slot of a [suspension](Decision::Suspend) that was in
     /// effect when the node last stopped.
     pub const fn new(node: NodeId, suspended_since: Option<Slot>) -> Self {
-        Self { node, comparisons: BTreeMap::new(), doubt: suspended_since, is_doubt_old: suspended_since.is_some() }
+        let grace_deadline = if suspended_since.is_some() { Some(Duration::ZERO) } else { None };
+        Self { node, comparisons: BTreeMap::new(), doubt: suspended_since, grace_deadline }
     }
 
     /// Records a comparison with `peer`, unless a later slot has already been compared.
@@ -94,27 +96,28 @@ impl DivergenceTracker {
         self.doubt.is_some()
     }
 
-    /// Ends a round of comparisons with the `connected` peers, and decides whether the node serves clients.
-    pub fn end_round(&mut self, quorums: &Quorums, connected: NodeSet) -> Decision {
+    /// Ends a round of comparisons with the `connected` peers, and decides whether the node serves clients. `now`
+    /// is the time since any fixed instant.
+    pub fn end_round(&mut self, quorums: &Quorums, connected: NodeSet, now: Duration) -> Decision {
         let Some(since) = self.doubt else { return Decision::Serve };
         let is_quorum = |nodes| quorums.is_phase1(nodes) && quorums.is_phase2(nodes);
 
         let matching_peers = self.peers_where(|comparison| comparison.is_equal && comparison.slot >= since);
         if is_quorum(matching_peers.with(self.node)) {
             self.doubt = None;
-            self.is_doubt_old = false;
+            self.grace_deadline = None;
             return Decision::Serve;
         }
 
         // Nodes compute their digests at slightly different times. If the peers that haven't reported yet could
-        // complete a quorum, they get one more round, so that one diverged node doesn't interrupt the healthy ones.
+        // complete a quorum, they get a grace period, so that one diverged node doesn't interrupt the healthy ones.
         let may_match = connected.difference(self.different_peers()).with(self.node);
-        let is_first_round = !self.is_doubt_old;
-        self.is_doubt_old = true;
-        if is_first_round && is_quorum(may_match) {
+        if now < *self.grace_deadline.get_or_insert(now + GRACE_PERIOD) && is_quorum(may_match) {
             return Decision::Serve;
         }
 
+        // A peer that connects later must not reopen the grace period.
+        self.grace_deadline = Some(Duration::ZERO);
         let differences = self.comparisons.values().filter(|comparison| !comparison.is_equal);
         let mut groups = differences.map(|difference| self.peers_where(|comparison| comparison == difference));
         let successors = groups.find(|group| is_quorum(*group)).unwrap_or_default();
@@ -125,6 +128,9 @@ impl DivergenceTracker {
         self.comparisons.iter().filter(|(_, comparison)| predicate(comparison)).map(|(peer, _)| *peer).collect()
     }
 }
+
+/// How long a node in doubt keeps serving while it waits for the peers that could confirm its state.
+const GRACE_PERIOD: Duration = Duration::from_secs(1);
 
 #[cfg(test)]
 mod tests;

@@ -19,7 +19,11 @@ fn report(tracker: &mut DivergenceTracker, peer: NodeId, slot: u64, digest: u64)
 
 /// Ends a round in a cluster of three voters, in which the given peers are connected.
 fn end_round(tracker: &mut DivergenceTracker, connected: &[NodeId]) -> Decision {
-    tracker.end_round(&Quorums::majority(NodeSet::first(3)).unwrap(), connected.iter().copied().collect())
+    end_round_at(tracker, connected, Duration::ZERO)
+}
+
+fn end_round_at(tracker: &mut DivergenceTracker, connected: &[NodeId], now: Duration) -> Decision {
+    tracker.end_round(&Quorums::majority(NodeSet::first(3)).unwrap(), connected.iter().copied().collect(), now)
 }
 
 const fn suspended_since(slot: u64) -> Decision {
@@ -50,7 +54,7 @@ fn exactly_the_nodes_whose_state_a_quorum_shares_serve() {
                     tracker.record(peer, Comparison { slot: Slot(7), is_equal, peer_digest: Some(digest(peer)) });
                 }
 
-                let decision = tracker.end_round(&quorums, nodes.without(node));
+                let decision = tracker.end_round(&quorums, nodes.without(node), Duration::ZERO);
                 if healthy_nodes.contains(node) {
                     assert_eq!(decision, Decision::Serve, "{node} in {states} with {rule}");
                     served_states.insert(digest(node));
@@ -70,12 +74,13 @@ fn a_node_that_knows_of_no_difference_serves_without_a_quorum() {
 }
 
 #[test]
-fn a_late_peer_gets_one_more_round_and_its_earlier_match_does_not_count() {
+fn a_late_peer_gets_a_grace_period_and_its_earlier_match_does_not_count() {
     let mut tracker = DivergenceTracker::new(N1, None);
     report(&mut tracker, N2, 4, OWN);
     report(&mut tracker, N3, 8, 3);
     assert_eq!(end_round(&mut tracker, &[N2, N3]), Decision::Serve);
-    assert_eq!(end_round(&mut tracker, &[N2, N3]), suspended_since(8));
+    assert_eq!(end_round_at(&mut tracker, &[N2, N3], GRACE_PERIOD / 2), Decision::Serve);
+    assert_eq!(end_round_at(&mut tracker, &[N2, N3], GRACE_PERIOD), suspended_since(8));
 
     report(&mut tracker, N2, 8, OWN);
     assert_eq!(end_round(&mut tracker, &[N2, N3]), Decision::Serve);

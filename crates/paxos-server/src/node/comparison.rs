@@ -124,6 +124,16 @@ struct PeerState {
     rounds_since_query: u32,
     /// Whether the peer runs a version that is too old to provide samples.
     is_outdated: bool,
+    /// The query that is in progress. It is dropped with the connection, because its result may then be out of date.
+    query: Option<PendingQuery>,
+}
+
+/// A query to one peer. It runs on its own thread, so that a peer that hangs delays neither the other queries nor a
+/// suspension.
+struct PendingQuery {
+    result: mpsc::Receiver<Result<Option<Comparison>, ClientError>>,
+    /// When the round that started the query stops waiting for it. A later round then picks up the result.
+    wait_deadline: Instant,
 }
 
 impl StateComparer {
@@ -131,6 +141,7 @@ impl StateComparer {
     fn run(&mut self, store: &dyn StoreHandle, stop_receiver: &mpsc::Receiver<()>) {
         let mut peers = BTreeMap::new();
         let mut previously_applied = None;
+        let start = Instant::now();
 
         while stop_receiver.recv_timeout(ROUND_INTERVAL) == Err(RecvTimeoutError::Timeout) {
             // Request a new sample if the state hasn't advanced since the previous round.
@@ -143,18 +154,18 @@ impl StateComparer {
 
             let connected_peers = store.stats().counts().peers.into_iter().filter(|(_, peer)| peer.connected);
             let connections = connected_peers.map(|(node, peer)| (node, peer.connections)).collect();
-            self.compare_with_peers(&own_samples, connections, &mut peers);
+            self.start_queries(&own_samples, connections, &mut peers);
+            self.collect_results(&mut peers);
 
             // A node that has stopped in the meantime no longer owns its data directory.
             if stop_receiver.try_recv() == Err(TryRecvError::Empty) {
-                self.end_round(store, peers.keys().copied().collect());
+                self.end_round(store, peers.keys().copied().collect(), start.elapsed());
             }
         }
     }
 
-    /// Compares this node with each connected peer that is due, and logs when their states diverge or match again.
-    /// `connections` holds each peer's connection number.
-    fn compare_with_peers(
+    /// Starts a query to each connected peer that is due. `connections` holds each peer's connection number.
+    fn start_queries(
         &mut self,
         own_samples: &Samples,
         connections: BTreeMap<NodeId, u64>,
@@ -173,14 +184,51 @@ impl StateComparer {
             let latest_sampled_slot = own_samples.digests.keys().next_back();
             let last_result = self.tracker.comparison(node).map(|comparison| (comparison.slot, comparison.is_equal));
             let matches_latest_sample = last_result == latest_sampled_slot.map(|&slot| (slot, true));
-            if (peer.is_outdated && peer.rounds_since_query < OUTDATED_QUERY_ROUNDS)
+            if peer.query.is_some()
+                || (peer.is_outdated && peer.rounds_since_query < OUTDATED_QUERY_ROUNDS)
                 || (matches_latest_sample && peer.rounds_since_query < IDLE_QUERY_ROUNDS)
             {
                 continue;
             }
 
-            let result = self.compare_with(own_samples, node);
+            peer.query = self.start_query(own_samples, node);
             peer.rounds_since_query = 0;
+        }
+    }
+
+    /// Starts comparing this node with `peer`. Returns `None` if the peer's address is unknown or no thread can be
+    /// started.
+    fn start_query(&self, own_samples: &Samples, peer: NodeId) -> Option<PendingQuery> {
+        let address = self.roster.address(peer)?;
+        let client_config = self.client_config.clone();
+        let own_samples = own_samples.clone();
+
+        let (sender, result) = mpsc::channel();
+        let query = move || {
+            let result = address.reach(next_deadline(), |address, deadline| {
+                let config = Config { nodes: [(peer, address)].into(), ..client_config.clone() };
+                compare_with(&config, peer, &own_samples, deadline)
+            });
+            let _ = sender.send(result); // the peer may have disconnected in the meantime
+        };
+        spawn(&format!("{} query {peer}", self.node), query).ok()?;
+        Some(PendingQuery { result, wait_deadline: Instant::now() + QUERY_WAIT_TIMEOUT })
+    }
+
+    /// Records the results of the queries that have finished, and logs when two states diverge or match again.
+    fn collect_results(&mut self, peers: &mut BTreeMap<NodeId, PeerState>) {
+        for (&node, peer) in peers {
+            let Some(query) = peer.query.take() else { continue };
+            let result = match query.result.recv_timeout(query.wait_deadline.saturating_duration_since(Instant::now()))
+            {
+                Ok(result) => result,
+                Err(RecvTimeoutError::Timeout) => {
+                    peer.query = Some(query);
+                    continue;
+                }
+                Err(RecvTimeoutError::Disconnected) => continue,
+            };
+
             // An old version dismisses a request that it doesn't recognise.
             peer.is_outdated = matches!(result, Err(ClientError::Dismissed(_)));
             let Ok(Some(comparison)) = result else { continue };
@@ -205,11 +253,11 @@ impl StateComparer {
     }
 
     /// Suspends or resumes the node, as the comparisons with the `connected` peers require.
-    fn end_round(&mut self, store: &dyn StoreHandle, connected: NodeSet) {
+    fn end_round(&mut self, store: &dyn StoreHandle, connected: NodeSet, now: Duration) {
         let current_quorums = self.monitor.readiness().members.map(|configuration| configuration.members.quorums);
         let Some(quorums) = self.fixed_quorums.or(current_quorums) else { return };
 
-        let decision = self.tracker.end_round(&quorums, connected);
+        let decision = self.tracker.end_round(&quorums, connected, now);
         self.monitor.set_in_doubt(self.tracker.is_in_doubt());
         match decision {
             Decision::Serve => self.resume(),
@@ -273,37 +321,40 @@ impl StateComparer {
         );
         let _ = store.submit(Ask::Transfer(to).into()); // if this fails, the next round tries again
     }
+}
 
-    /// Compares this node with `peer` at the latest slot that both have sampled. Returns `None` if there is no such
-    /// slot or the peer's address is unknown.
-    fn compare_with(&self, own_samples: &Samples, peer: NodeId) -> Result<Option<Comparison>, ClientError> {
-        let Some(address) = self.roster.address(peer) else { return Ok(None) };
-        // Each request gets a fresh deadline, because it needs its own handshake of up to four round trips.
-        let next_deadline = || Instant::now() + SLOW_NODE_TIMEOUT;
+/// Compares this node with `peer` at the latest slot that both have sampled. Returns `None` if there is no such slot.
+fn compare_with(
+    config: &Config,
+    peer: NodeId,
+    own_samples: &Samples,
+    deadline: Instant,
+) -> Result<Option<Comparison>, ClientError> {
+    let peer_samples: Option<Samples> = query_node(config, peer, Question::Samples { wanted: None }, deadline)?;
+    let Some(peer_samples) = peer_samples else { return Ok(None) };
 
-        address.reach(next_deadline(), |address, deadline| {
-            let config = Config { nodes: [(peer, address)].into(), ..self.client_config.clone() };
-            let peer_samples: Option<Samples> =
-                query_node(&config, peer, Question::Samples { wanted: None }, deadline)?;
-            let Some(peer_samples) = peer_samples else { return Ok(None) };
-
-            // If a majority was started from old copies of its data, it may never reach this node's slots again. Being
-            // ahead of the leader therefore counts as a difference.
-            let is_ahead_of_leader = peer_samples.applied < own_samples.applied
-                && matches!(ask(&config, peer, &Ask::Status, next_deadline())?, Reply::Status(status) if status.leads)
-                && confirmed_log_end(&config, peer, next_deadline()).is_some_and(|end| end < own_samples.applied);
-            if is_ahead_of_leader {
-                return Ok(Some(Comparison { slot: own_samples.applied, is_equal: false, peer_digest: None }));
-            }
-
-            let Some((slot, is_equal)) = own_samples.compare(&peer_samples) else { return Ok(None) };
-            Ok(Some(Comparison { slot, is_equal, peer_digest: Some(peer_samples.digests[&slot]) }))
-        })
+    // If a majority was started from old copies of its data, it may never reach this node's slots again. Being
+    // ahead of the leader therefore counts as a difference.
+    let is_ahead_of_leader = peer_samples.applied < own_samples.applied
+        && matches!(ask(config, peer, &Ask::Status, next_deadline())?, Reply::Status(status) if status.leads)
+        && confirmed_log_end(config, peer, next_deadline()).is_some_and(|end| end < own_samples.applied);
+    if is_ahead_of_leader {
+        return Ok(Some(Comparison { slot: own_samples.applied, is_equal: false, peer_digest: None }));
     }
+
+    let Some((slot, is_equal)) = own_samples.compare(&peer_samples) else { return Ok(None) };
+    Ok(Some(Comparison { slot, is_equal, peer_digest: Some(peer_samples.digests[&slot]) }))
+}
+
+/// Returns a fresh deadline. Each request gets one, because it needs its own handshake of up to four round trips.
+fn next_deadline() -> Instant {
+    Instant::now() + SLOW_NODE_TIMEOUT
 }
 
 /// The time between two rounds of comparisons.
 const ROUND_INTERVAL: Duration = Duration::from_millis(500);
+/// How long a round waits for the queries that it has started.
+const QUERY_WAIT_TIMEOUT: Duration = Duration::from_millis(250);
 /// The number of rounds between queries to a peer while this node's state doesn't change. The peer may have a different
 /// state after a restart.
 const IDLE_QUERY_ROUNDS: u32 = 10;
