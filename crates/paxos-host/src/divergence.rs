@@ -5,7 +5,8 @@
 //! *suspended*. The quorum must suffice for both phases of the protocol. Any two such quorums overlap, so at most one
 //! of several different states is served.
 //!
-//! A suspended node keeps voting and applying the log, because the log doesn't depend on its state.
+//! A suspended node keeps voting and applying the log, because neither depends on its state. It must not propose
+//! commands that do, such as the expiry of a client lease.
 //!
 //! A node in doubt must not send snapshots. A peer that installed one would count towards the quorum, although it has
 //! only copied the state.

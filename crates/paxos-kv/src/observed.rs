@@ -47,7 +47,12 @@ impl<R: Log + Observed<Decree = Entry<Batch>>, S: State> Observed for Service<R,
             Request::Client { ask: Ask::Change(members), .. } => {
                 Some(Entry::Command(Batch::of_change(&Change::To((**members).clone()))))
             }
-            Request::Client { .. } | Request::Campaign | Request::Transfer(_) | Request::Snapshot => None,
+            Request::Client { .. }
+            | Request::Campaign
+            | Request::Transfer(_)
+            | Request::Snapshot
+            | Request::Suspend
+            | Request::Resume => None,
         }
     }
 

@@ -115,6 +115,11 @@ pub enum Request {
     Transfer(NodeId),
     /// Takes a snapshot soon, so that the log can be compacted. A store without a log ignores this request.
     Snapshot,
+    /// Reports that this node's state may have diverged. Until [`Resume`](Self::Resume), the node-local part is treated
+    /// like a follower's, so none of its decisions reach the log. A store without a log ignores this request.
+    Suspend,
+    /// Ends the effect of [`Suspend`](Self::Suspend).
+    Resume,
 }
 
 /// A response or notification from the service to the application running on the same node.

@@ -74,6 +74,8 @@ pub struct Service<R, S: State = Store> {
     reads: PendingReads,
     /// The ballot in which this node leads, or `None` if it isn't the leader.
     leading_ballot: Option<Ballot>,
+    /// Whether the state may have diverged. See [`Request::Suspend`].
+    is_suspended: bool,
     /// The leader, as last reported by the replica.
     leader: Option<NodeId>,
     /// The highest ballot seen in a heartbeat, and the first slot that its leader didn't know to be chosen.
@@ -137,6 +139,7 @@ impl<R: Log, S: State> Service<R, S> {
             queue: Queue::new(),
             reads: PendingReads::new(),
             leading_ballot: None,
+            is_suspended: false,
             leader: None,
             latest_heartbeat: None,
             bytes_since_snapshot: 0,
@@ -247,14 +250,14 @@ impl<R: Log, S: State> Service<R, S> {
                 self.leading_ballot = Some(ballot);
                 self.leader = Some(ballot.node);
                 out.emit(Output::Leads { ballot });
-                self.with_part(out, |state, part, actions| state.leads(Some(ballot), part, actions));
+                self.report_leadership_to_part(out);
             }
             multi::Output::Follows { leader } => {
                 self.leading_ballot = None;
                 self.leader = leader;
                 self.stop_leading(out);
                 out.emit(Output::Follows { leader });
-                self.with_part(out, |state, part, actions| state.leads(None, part, actions));
+                self.report_leadership_to_part(out);
             }
             multi::Output::Refused { value, why: refusal } => {
                 respond_to_all(self.queue.settle(&value), &refusal.into(), out);
@@ -356,6 +359,13 @@ impl<R: Log, S: State> Process for Service<R, S> {
             Event::Request(Request::Snapshot) => {
                 self.snapshot_threshold = 1; // the next applied batch starts the snapshot
                 return;
+            }
+            Event::Request(request @ (Request::Suspend | Request::Resume)) => {
+                self.set_suspended(request == Request::Suspend, out);
+                match self.next_replica_request() {
+                    Some(request) => Event::Request(request),
+                    None => return,
+                }
             }
             Event::Request(Request::Campaign) => Event::Request(multi::Request::Campaign),
             Event::Start => Event::Start,

@@ -29,6 +29,8 @@ impl fmt::Display for Request {
         let (token, ask) = match self {
             Self::Campaign => return f.write_str("campaign"),
             Self::Snapshot => return f.write_str("snapshot"),
+            Self::Suspend => return f.write_str("suspend"),
+            Self::Resume => return f.write_str("resume"),
             Self::Transfer(node) => return write!(f, "transfer {node}"),
             Self::Client { token, ask } => (token, ask),
         };
@@ -74,6 +76,8 @@ impl FromStr for Request {
         Ok(match *words.as_slice() {
             ["campaign"] => Self::Campaign,
             ["snapshot"] => Self::Snapshot,
+            ["suspend"] => Self::Suspend,
+            ["resume"] => Self::Resume,
             ["transfer", id] => Self::Transfer(parse_node(id).ok_or_else(invalid_request_error)?),
             [token, ref rest @ ..] => {
                 let ask = parse_client_request(rest).ok_or_else(invalid_request_error)?;
@@ -239,6 +243,8 @@ mod tests {
         }
         assert_round_trips(&Request::Campaign);
         assert_round_trips(&Request::Snapshot);
+        assert_round_trips(&Request::Suspend);
+        assert_round_trips(&Request::Resume);
         assert_round_trips(&Request::Transfer(NodeId(2)));
     }
 

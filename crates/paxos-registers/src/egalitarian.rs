@@ -347,7 +347,9 @@ impl Process for Egalitarian {
                 }
             }
             // There is no leader, and every checkpoint is already a snapshot.
-            Event::Request(Request::Campaign | Request::Transfer(_) | Request::Snapshot) => {}
+            Event::Request(
+                Request::Campaign | Request::Transfer(_) | Request::Snapshot | Request::Suspend | Request::Resume,
+            ) => {}
             Event::Start => self.step_replica(Event::Start, out),
             Event::Receive { from, message } => self.step_replica(Event::Receive { from, message }, out),
             Event::Timeout(timer) => self.step_replica(Event::Timeout(timer), out),

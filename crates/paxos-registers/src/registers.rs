@@ -159,7 +159,10 @@ impl Process for Registers {
                     out.emit(Output::Answer { token, reply });
                 }
             }
-            Event::Request(Request::Campaign | Request::Transfer(_) | Request::Snapshot) => {} // no leader, no log
+            // There is no leader and no log.
+            Event::Request(
+                Request::Campaign | Request::Transfer(_) | Request::Snapshot | Request::Suspend | Request::Resume,
+            ) => {}
             Event::Start => self.step_replica(Event::Start, out),
             Event::Receive { from, message } => {
                 // Only these messages can change this node's vote.

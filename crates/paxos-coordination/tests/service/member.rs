@@ -313,6 +313,27 @@ fn a_lease_expires_on_time_despite_late_ticks_and_readings() {
     assert_eq!(expiry_ms, Some(105_200));
 }
 
+#[test]
+fn a_suspended_leader_expires_no_leases_and_restarts_them_when_it_resumes() {
+    let ticks_until_expiry = |cluster: &mut Cluster| {
+        (0..5_000).find(|_| {
+            cluster.run(N1, [TICK_EVENT]);
+            cluster.store().lease(7).is_none()
+        })
+    };
+    let mut cluster = Cluster::new();
+    cluster.run(N1, [client_call(1, GRANT)]);
+    let full_ttl_ticks = ticks_until_expiry(&mut cluster).unwrap();
+
+    cluster.run(N1, [client_call(2, GRANT)]);
+    cluster.run(N1, vec![TICK_EVENT; full_ttl_ticks / 2]);
+    cluster.run(N1, [Event::Request(paxos_kv::Request::Suspend)]);
+    assert_eq!(ticks_until_expiry(&mut cluster), None);
+
+    cluster.run(N1, [Event::Request(paxos_kv::Request::Resume)]);
+    assert_eq!(ticks_until_expiry(&mut cluster), Some(full_ttl_ticks));
+}
+
 /// Most of the revisions are small and old, so counting revisions wouldn't predict the size of the history.
 #[test]
 fn automatic_compaction_keeps_just_over_64_mib_of_history() {

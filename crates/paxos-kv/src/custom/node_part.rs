@@ -19,6 +19,9 @@ use crate::{Actions, Failure, Found, Reply, StateMachine, Timer};
 /// and the `client_lease` example implements them.
 pub trait NodePart<M: StateMachine>: Value + Default + Send + Sync + 'static {
     /// Called when this node becomes the leader in a ballot, or with `None` when it stops leading.
+    ///
+    /// A leader that is suspended because its state has diverged counts as not leading, and its proposals are dropped.
+    /// If it resumes, this is called again with the same ballot.
     fn leads(&mut self, _ballot: Option<Ballot>, _machine: &M, _out: &mut PartEffects<'_, M>) {}
 
     /// Called when a timer that this part set fires. The duration identifies the timer.

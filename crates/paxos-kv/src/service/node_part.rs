@@ -1,6 +1,7 @@
 //! Calls into the state's node-local *part* and performs the actions that it requests. The part (`State::Part`) is
 //! unreplicated data that can defer responses, set timers and propose operations.
 
+use paxos_messages::Ballot;
 use paxos_process::{EffectsOf, TimerOp};
 
 use super::{Log, Service};
@@ -22,6 +23,27 @@ impl<R: Log, S: State> Service<R, S> {
         }
     }
 
+    /// Starts or ends a suspension, which a leader's part sees as losing or regaining leadership.
+    pub(super) fn set_suspended(&mut self, is_suspended: bool, out: &mut EffectsOf<Self>) {
+        let previous_ballot = self.part_ballot();
+        self.is_suspended = is_suspended;
+        if self.part_ballot() != previous_ballot {
+            self.report_leadership_to_part(out);
+        }
+    }
+
+    /// Tells the part whether it may act as the leader's.
+    pub(super) fn report_leadership_to_part(&mut self, out: &mut EffectsOf<Self>) {
+        let ballot = self.part_ballot();
+        self.with_part(out, |state, part, actions| state.leads(ballot, part, actions));
+    }
+
+    /// Returns the ballot in which the part may propose. A suspended leader's part has none, because it would base its
+    /// decisions on a state that may be wrong, and on the silence of clients that the node rejects.
+    fn part_ballot(&self) -> Option<Ballot> {
+        self.leading_ballot.filter(|_| !self.is_suspended)
+    }
+
     /// Runs `call` with the state and the node-local part, then performs the resulting actions.
     pub(super) fn with_part<T>(
         &mut self,
@@ -34,14 +56,14 @@ impl<R: Log, S: State> Service<R, S> {
         result
     }
 
-    /// Sends the part's responses and sets its timers. Its operations are proposed only if this node is the leader and
-    /// the members' program versions allow them. Otherwise they are dropped.
+    /// Sends the part's responses and sets its timers. Its operations are proposed only if this node is the leader, it
+    /// isn't suspended, and the members' program versions allow them. Otherwise they are dropped.
     pub(super) fn perform_actions(&mut self, actions: Actions<S::Timer>, out: &mut EffectsOf<Self>) {
         let Actions { operations, answers, timers } = actions;
         out.outputs.extend(answers.into_iter().map(|(token, reply)| Output::Answer { token, reply }));
         out.timers.extend(timers.into_iter().map(TimerOp::Set));
 
-        if self.leading_ballot.is_some() {
+        if self.part_ballot().is_some() {
             for operation in &operations {
                 let operation = operation.borrowed();
                 if self.machine.state.intercept(&operation, self.survey()).is_none() {

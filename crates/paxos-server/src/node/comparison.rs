@@ -41,7 +41,7 @@ use crate::{
         inspect::{SLOW_NODE_TIMEOUT, ask, query_node},
         samples::{Sampler, Samples},
         states::{ADVICE, confirmed_log_end},
-        wire::{Question, unpack},
+        wire::{Question, WireRequest, unpack},
     },
     os::threads::spawn,
 };
@@ -85,9 +85,11 @@ pub(crate) fn start(
         owner: Arc::downgrade(owner),
         tracker: DivergenceTracker::new(settings.id, suspended_since(settings)?),
         saved_suspension: None,
+        is_process_suspended: false,
         results: Arc::clone(&results),
     };
 
+    comparer.update_process(&*store);
     spawn(&format!("{} compare", settings.id), move || comparer.run(&*store, &stop_receiver))
         .map_err(NodeError::from_thread_spawn)?;
     Ok((results, stop_sender))
@@ -111,6 +113,8 @@ struct StateComparer {
     tracker: DivergenceTracker,
     /// The slot of the suspension that this thread has logged and written to the data directory.
     saved_suspension: Option<Slot>,
+    /// Whether the store's process has been told that the node is suspended.
+    is_process_suspended: bool,
     results: Arc<ComparisonResults>,
 }
 
@@ -160,6 +164,7 @@ impl StateComparer {
             // A node that has stopped in the meantime no longer owns its data directory.
             if stop_receiver.try_recv() == Err(TryRecvError::Empty) {
                 self.end_round(store, peers.keys().copied().collect(), start.elapsed());
+                self.update_process(store);
             }
         }
     }
@@ -265,6 +270,14 @@ impl StateComparer {
                 self.suspend(since);
                 self.transfer_leadership(store, successors);
             }
+        }
+    }
+
+    /// Tells the store's process when a suspension has started or ended. If that fails, the next round tries again.
+    fn update_process(&mut self, store: &dyn StoreHandle) {
+        let is_suspended = self.monitor.is_suspended();
+        if is_suspended != self.is_process_suspended && store.submit(WireRequest::Suspended(is_suspended)).is_ok() {
+            self.is_process_suspended = is_suspended;
         }
     }
 

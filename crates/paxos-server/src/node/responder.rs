@@ -3,7 +3,7 @@
 //!
 //! The *driver* (the node's event loop) calls the [`Answers`] methods below, and identifies each pending request by a
 //! *token*. A request is either an [`Ask`], which clients send, a [`Question`], which operator tools and peers send to
-//! query the node, or a survey of the members' versions, which the node sends to itself.
+//! query the node, or a report that the node sends to itself, such as a survey of the members' versions.
 
 use std::{
     collections::BTreeMap,
@@ -177,7 +177,7 @@ impl<P: StoreNode> Answers<P> for Responder {
                 let verdict = self.monitor.readiness().followers.remove(node)?;
                 return verdict.is_err().then_some(Reply::Objection(Objection::Behind(*node)));
             }
-            WireRequest::Ask(_) | WireRequest::Survey(_) => return None,
+            WireRequest::Ask(_) | WireRequest::Survey(_) | WireRequest::Suspended(_) => return None,
         };
 
         Some(match question {
@@ -210,6 +210,8 @@ impl<P: StoreNode> Answers<P> for Responder {
         let request = match request {
             WireRequest::Ask(request) => request,
             WireRequest::Survey(survey) => return survey.request(),
+            WireRequest::Suspended(true) => return Request::Suspend,
+            WireRequest::Suspended(false) => return Request::Resume,
             WireRequest::Question(_) => unreachable!("`at_once` answers all questions"),
         };
 

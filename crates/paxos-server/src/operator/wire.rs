@@ -70,6 +70,8 @@ pub(crate) enum WireRequest {
     /// Reports which state machine version each member runs. Only the node sends this to itself, so it is encoded as
     /// zero bytes.
     Survey(Box<Survey>),
+    /// Reports whether the node is suspended. Like a survey, only the node sends this to itself.
+    Suspended(bool),
 }
 
 /// Wraps the response to a [`Question`] in a [`Reply`]. The response must fit in a 1 MiB frame. If it can't be encoded,
@@ -103,8 +105,8 @@ impl From<Question> for WireRequest {
 impl Serialize for WireRequest {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self {
-            // A survey never crosses the network, but every request is serialised to measure its size.
-            Self::Survey(_) => serializer.serialize_unit(),
+            // These never cross the network, but every request is serialised to measure its size.
+            Self::Survey(_) | Self::Suspended(_) => serializer.serialize_unit(),
             Self::Ask(ask) => ask.serialize(serializer),
             Self::Question(question) => {
                 serializer.serialize_newtype_variant("Ask", QUESTION_VARIANT_INDEX, "Question", question)
