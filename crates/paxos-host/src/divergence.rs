@@ -37,8 +37,6 @@ pub struct Comparison {
     pub slot: Slot,
     /// Whether the two states are the same.
     pub is_equal: bool,
-    /// The peer's digest, or `None` if the peer is a leader that has lost the slot.
-    pub peer_digest: Option<u64>,
 }
 
 /// Whether a node serves clients.
@@ -50,8 +48,6 @@ pub enum Decision {
     Suspend {
         /// The slot from which a quorum must share the node's state. The node must remember it across a restart.
         since: Slot,
-        /// A quorum that shares another state, or the empty set. A suspended leader transfers leadership to it.
-        successors: NodeSet,
     },
 }
 
@@ -119,10 +115,7 @@ impl DivergenceTracker {
 
         // A peer that connects later must not reopen the grace period.
         self.grace_deadline = Some(Duration::ZERO);
-        let differences = self.comparisons.values().filter(|comparison| !comparison.is_equal);
-        let mut groups = differences.map(|difference| self.peers_where(|comparison| comparison == difference));
-        let successors = groups.find(|group| is_quorum(*group)).unwrap_or_default();
-        Decision::Suspend { since, successors }
+        Decision::Suspend { since }
     }
 
     fn peers_where(&self, predicate: impl Fn(&Comparison) -> bool) -> NodeSet {

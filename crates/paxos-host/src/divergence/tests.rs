@@ -14,7 +14,7 @@ const OWN: u64 = 0;
 
 /// Records that `peer` has `digest` at `slot`.
 fn report(tracker: &mut DivergenceTracker, peer: NodeId, slot: u64, digest: u64) {
-    tracker.record(peer, Comparison { slot: Slot(slot), is_equal: digest == OWN, peer_digest: Some(digest) });
+    tracker.record(peer, Comparison { slot: Slot(slot), is_equal: digest == OWN });
 }
 
 /// Ends a round in a cluster of three voters, in which the given peers are connected.
@@ -27,7 +27,7 @@ fn end_round_at(tracker: &mut DivergenceTracker, connected: &[NodeId], now: Dura
 }
 
 const fn suspended_since(slot: u64) -> Decision {
-    Decision::Suspend { since: Slot(slot), successors: NodeSet::EMPTY }
+    Decision::Suspend { since: Slot(slot) }
 }
 
 #[test]
@@ -51,7 +51,7 @@ fn exactly_the_nodes_whose_state_a_quorum_shares_serve() {
                 let mut tracker = DivergenceTracker::new(node, None);
                 for peer in nodes.without(node) {
                     let is_equal = digest(peer) == digest(node);
-                    tracker.record(peer, Comparison { slot: Slot(7), is_equal, peer_digest: Some(digest(peer)) });
+                    tracker.record(peer, Comparison { slot: Slot(7), is_equal });
                 }
 
                 let decision = tracker.end_round(&quorums, nodes.without(node), Duration::ZERO);
@@ -59,8 +59,7 @@ fn exactly_the_nodes_whose_state_a_quorum_shares_serve() {
                     assert_eq!(decision, Decision::Serve, "{node} in {states} with {rule}");
                     served_states.insert(digest(node));
                 } else {
-                    let expected = Decision::Suspend { since: Slot(7), successors: healthy_nodes };
-                    assert_eq!(decision, expected, "{node} in {states} with {rule}");
+                    assert_eq!(decision, suspended_since(7), "{node} in {states} with {rule}");
                 }
             }
             assert!(served_states.len() <= 1);

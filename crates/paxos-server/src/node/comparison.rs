@@ -39,6 +39,7 @@ use crate::{
     },
     operator::{
         inspect::{SLOW_NODE_TIMEOUT, ask, query_node},
+        readiness::Readiness,
         samples::{Sampler, Samples},
         states::{ADVICE, confirmed_log_end},
         wire::{Question, WireRequest, unpack},
@@ -135,9 +136,17 @@ struct PeerState {
 /// A query to one peer. It runs on its own thread, so that a peer that hangs delays neither the other queries nor a
 /// suspension.
 struct PendingQuery {
-    result: mpsc::Receiver<Result<Option<Comparison>, ClientError>>,
+    result: mpsc::Receiver<Result<QueryResult, ClientError>>,
     /// When the round that started the query stops waiting for it. A later round then picks up the result.
     wait_deadline: Instant,
+}
+
+/// What a query has found out about a peer.
+struct QueryResult {
+    /// `None` if the two nodes haven't sampled a common slot.
+    comparison: Option<Comparison>,
+    /// Whether this node is a suspended leader, and the peer serves clients.
+    is_successor: bool,
 }
 
 impl StateComparer {
@@ -159,12 +168,13 @@ impl StateComparer {
             let connected_peers = store.stats().counts().peers.into_iter().filter(|(_, peer)| peer.connected);
             let connections = connected_peers.map(|(node, peer)| (node, peer.connections)).collect();
             self.start_queries(&own_samples, connections, &mut peers);
-            self.collect_results(&mut peers);
+            let successors = self.collect_results(&mut peers);
 
             // A node that has stopped in the meantime no longer owns its data directory.
             if stop_receiver.try_recv() == Err(TryRecvError::Empty) {
-                self.end_round(store, peers.keys().copied().collect(), start.elapsed());
+                self.end_round(peers.keys().copied().collect(), start.elapsed());
                 self.update_process(store);
+                self.transfer_leadership(store, successors);
             }
         }
     }
@@ -207,12 +217,14 @@ impl StateComparer {
         let address = self.roster.address(peer)?;
         let client_config = self.client_config.clone();
         let own_samples = own_samples.clone();
+        let needs_successor = self.monitor.is_suspended() && self.monitor.readiness().leads();
 
         let (sender, result) = mpsc::channel();
         let query = move || {
             let result = address.reach(next_deadline(), |address, deadline| {
                 let config = Config { nodes: [(peer, address)].into(), ..client_config.clone() };
-                compare_with(&config, peer, &own_samples, deadline)
+                let comparison = compare_with(&config, peer, &own_samples, deadline)?;
+                Ok(QueryResult { comparison, is_successor: needs_successor && is_serving(&config, peer) })
             });
             let _ = sender.send(result); // the peer may have disconnected in the meantime
         };
@@ -220,8 +232,10 @@ impl StateComparer {
         Some(PendingQuery { result, wait_deadline: Instant::now() + QUERY_WAIT_TIMEOUT })
     }
 
-    /// Records the results of the queries that have finished, and logs when two states diverge or match again.
-    fn collect_results(&mut self, peers: &mut BTreeMap<NodeId, PeerState>) {
+    /// Records the results of the queries that have finished, and logs when two states diverge or match again. Returns
+    /// the peers to which this node could transfer leadership.
+    fn collect_results(&mut self, peers: &mut BTreeMap<NodeId, PeerState>) -> NodeSet {
+        let mut successors = NodeSet::EMPTY;
         for (&node, peer) in peers {
             let Some(query) = peer.query.take() else { continue };
             let result = match query.result.recv_timeout(query.wait_deadline.saturating_duration_since(Instant::now()))
@@ -236,7 +250,12 @@ impl StateComparer {
 
             // An old version dismisses a request that it doesn't recognise.
             peer.is_outdated = matches!(result, Err(ClientError::Dismissed(_)));
-            let Ok(Some(comparison)) = result else { continue };
+            let Ok(QueryResult { comparison, is_successor }) = result else { continue };
+            if is_successor {
+                successors.insert(node);
+            }
+
+            let Some(comparison) = comparison else { continue };
             let slot = comparison.slot;
             self.results.latest_slot.fetch_max(slot.0, Relaxed);
 
@@ -255,10 +274,11 @@ impl StateComparer {
         }
 
         self.results.diverged_peers.store(self.tracker.different_peers().len() as u64, Relaxed);
+        successors
     }
 
     /// Suspends or resumes the node, as the comparisons with the `connected` peers require.
-    fn end_round(&mut self, store: &dyn StoreHandle, connected: NodeSet, now: Duration) {
+    fn end_round(&mut self, connected: NodeSet, now: Duration) {
         let current_quorums = self.monitor.readiness().members.map(|configuration| configuration.members.quorums);
         let Some(quorums) = self.fixed_quorums.or(current_quorums) else { return };
 
@@ -266,10 +286,7 @@ impl StateComparer {
         self.monitor.set_in_doubt(self.tracker.is_in_doubt());
         match decision {
             Decision::Serve => self.resume(),
-            Decision::Suspend { since, successors } => {
-                self.suspend(since);
-                self.transfer_leadership(store, successors);
-            }
+            Decision::Suspend { since } => self.suspend(since),
         }
     }
 
@@ -320,8 +337,12 @@ impl StateComparer {
         info!(target: "paxos::node", %node, "{node} is serving clients again, because a quorum shares its state");
     }
 
-    /// Transfers leadership to one of `successors`, if this node is the leader and one of them can take over.
+    /// Transfers leadership to one of `successors`, if this node is a suspended leader and one of them can take over.
     fn transfer_leadership(&self, store: &dyn StoreHandle, successors: NodeSet) {
+        if !self.monitor.is_suspended() {
+            return;
+        }
+
         // Only a leader has possible successors.
         let mut followers = self.monitor.readiness().possible_successors(|peer| store.stats().last_sync_of(peer));
         followers.retain(|follower| successors.contains(follower.node));
@@ -352,11 +373,16 @@ fn compare_with(
         && matches!(ask(config, peer, &Ask::Status, next_deadline())?, Reply::Status(status) if status.leads)
         && confirmed_log_end(config, peer, next_deadline()).is_some_and(|end| end < own_samples.applied);
     if is_ahead_of_leader {
-        return Ok(Some(Comparison { slot: own_samples.applied, is_equal: false, peer_digest: None }));
+        return Ok(Some(Comparison { slot: own_samples.applied, is_equal: false }));
     }
 
-    let Some((slot, is_equal)) = own_samples.compare(&peer_samples) else { return Ok(None) };
-    Ok(Some(Comparison { slot, is_equal, peer_digest: Some(peer_samples.digests[&slot]) }))
+    Ok(own_samples.compare(&peer_samples).map(|(slot, is_equal)| Comparison { slot, is_equal }))
+}
+
+/// Whether `peer` reports that nothing keeps it from serving clients. Any obstacle could hide a suspension.
+fn is_serving(config: &Config, peer: NodeId) -> bool {
+    query_node::<Readiness>(config, peer, Question::Readiness, next_deadline())
+        .is_ok_and(|report| report.obstacle.is_none())
 }
 
 /// Returns a fresh deadline. Each request gets one, because it needs its own handshake of up to four round trips.

@@ -83,6 +83,28 @@ fn a_suspended_leader_can_only_be_backed_up_as_a_single_node() {
     succeeds(&mut backup("--node 1"));
 }
 
+#[test]
+fn a_suspended_leader_hands_over_to_the_only_node_that_still_serves() {
+    let mut cluster = start_store("multi");
+    store_colour(&cluster);
+    corrupt_n3(&mut cluster);
+    for node in [1, 2] {
+        eventually("the healthy nodes have noticed", || cluster.log(node).contains("ALARM"));
+    }
+    kv_ok(&cluster, "transfer 2");
+    kv_ok(&cluster, "get colour");
+
+    cluster.kill(1);
+    let transfer_count = || cluster.log(3).matches("transferring leadership, because").count();
+    let earlier_transfers = transfer_count();
+    eventually("n3 has led and handed over", || {
+        // The command may fail, because n3 leads only for a moment.
+        run(&mut paxos(&format!("kv transfer 3 --deadline 2s --to {}", cluster.addresses[1..].join(","))));
+        transfer_count() > earlier_transfers
+    });
+    assert_eq!(kv_ok(&cluster, "get colour"), "turquoise");
+}
+
 /// Writes a value, and waits until n3 has stored it.
 fn store_colour(cluster: &Cluster) {
     let mut stale_read = paxos(&format!("kv get colour --stale --to {}", cluster.addresses[2]));
