@@ -430,8 +430,8 @@ impl Nemesis {
         }
     }
 
-    /// Completes the observations at the end of a run. Elections, received snapshots, panics and alarms are only visible
-    /// in the nodes' diagnostic output, and the proxies count the network losses.
+    /// Completes the observations at the end of a run. Elections, received snapshots, panics and alarms are only
+    /// visible in the nodes' diagnostic output, and the proxies count the network losses.
     pub(super) fn collect_final_observations(&mut self) {
         let mut election_count = 0;
         let mut snapshot_count = 0;

@@ -25,8 +25,9 @@ pub trait Answers<P: Process> {
         false
     }
 
-    /// Returns the reason for rejecting a `request` that has arrived over the network, or `None` (the default) to accept
-    /// it. The client gets [`ClientError::Refused`](crate::ClientError::Refused), and the request isn't executed.
+    /// Returns the reason for rejecting a `request` that has arrived over the network, or `None` (the default) to
+    /// accept it. The client gets [`ClientError::Refused`](crate::ClientError::Refused), and the request isn't
+    /// executed.
     fn rejection(&self, request: &Self::Ask) -> Option<String> {
         let _ = request;
         None

@@ -101,8 +101,8 @@ impl Port {
         self.monitor.reported_readiness(/* has_responded */ false).obstacle
     }
 
-    /// Returns whether the node's state has diverged and no quorum shares it. The server must then not respond to reads,
-    /// writes or watches.
+    /// Returns whether the node's state has diverged and no quorum shares it. The server must then not respond to
+    /// reads, writes or watches.
     #[must_use]
     pub fn is_suspended(&self) -> bool {
         self.monitor.is_suspended()
