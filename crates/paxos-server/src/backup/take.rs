@@ -28,12 +28,11 @@ use super::{
 use crate::{
     Protocol,
     data::programs,
-    node::suspension::REJECTION_REASON,
     operator::{
         formatting::each_inspected,
         inspect::{self, Inspected, inspect_members, silent_leader},
         survey::bind,
-        wire::{Question, WireRequest, unpack},
+        wire::{Question, SUSPENSION_REASON, WireRequest, unpack},
     },
 };
 
@@ -302,7 +301,7 @@ fn confirm_leader(config: &Config, leader: NodeId, deadline: Instant) -> Result<
     match client.ask(&Ask::ReadStale(Query::Get { key: Bytes::default() }), deadline) {
         Ok(Reply::Busy) => return Err(unconfirmed_error(&ClientError::Busy)),
         Ok(_) => {}
-        Err(ClientError::Refused(reason)) if reason.contains(REJECTION_REASON) => {
+        Err(ClientError::Refused(reason)) if reason.contains(SUSPENSION_REASON) => {
             return Err(BackupError::Diverged(leader));
         }
         Err(error) => return Err(unconfirmed_error(&error)),

@@ -8,6 +8,8 @@ use std::collections::BTreeSet;
 
 use paxos_kv::{Ask, Command, Failure, Operation, Outcome, Query, Reply};
 
+use crate::operator::wire::SUSPENSION_REASON;
+
 /// Withholds the responses to the requests that a suspended node's process has handled anyway.
 #[derive(Clone, Default)]
 pub(crate) struct ResponseFilter {
@@ -70,7 +72,7 @@ pub(crate) fn needs_state(request: &Ask) -> bool {
 /// Tells a client why a suspended node has rejected its request. The text doesn't name the node, so that the client can
 /// report the same reason once for several nodes.
 pub(crate) fn rejection_reason(has_custom_machine: bool) -> String {
-    let reason = REJECTION_REASON;
+    let reason = SUSPENSION_REASON;
     if has_custom_machine { format!("{reason}. {CUSTOM_MACHINE_ADVICE}") } else { reason.to_owned() }
 }
 
@@ -83,8 +85,6 @@ fn is_confirmation(request: &Ask) -> bool {
     }
 }
 
-/// How every rejection by a suspended node starts. The backup tool looks for this text, so never reword it.
-pub(crate) const REJECTION_REASON: &str = "the node's state has diverged from a peer's, and no quorum shares it";
 /// The usual reasons why the replicas of a custom state machine diverge.
 const CUSTOM_MACHINE_ADVICE: &str = "Check that `apply` is deterministic, and that neither the state nor an answer \
                                      contains a `HashMap` or `HashSet`, whose order differs between nodes";

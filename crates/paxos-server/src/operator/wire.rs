@@ -160,6 +160,9 @@ impl<'de, V: VariantAccess<'de>> EnumAccess<'de> for IndexedVariant<V> {
 /// The variant index that marks a [`Question`]. It follows the index of the last variant of `Ask`.
 const QUESTION_VARIANT_INDEX: u32 = 11;
 
+/// How every rejection by a suspended node starts. The backup tool looks for this text, so never reword it.
+pub(crate) const SUSPENSION_REASON: &str = "the node's state has diverged from a peer's, and no quorum shares it";
+
 #[cfg(test)]
 mod tests {
     use paxos_codec::encode_long;
