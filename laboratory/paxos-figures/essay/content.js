@@ -2,8 +2,8 @@
 
 import { LABELS, SCENES, isPlayground, replay, ruleText } from "./data.js";
 import { currentProgress, currentRun, currentScreen, isAtEndOfScene, isOnTitleScreen, reader } from "./navigation.js";
-import { goBack, goForward, pick, showMe } from "./navigation.js";
-import { placeToResume, restorePlace } from "./storage.js";
+import { enterScene, goBack, goForward, hasProgress, pick, resetScene, showMe } from "./navigation.js";
+import { eraseAllProgress, placeToResume, restorePlace } from "./storage.js";
 
 /** @import { Run, State } from "./data.js" */
 
@@ -36,7 +36,7 @@ export function currentContent() {
   const { html, options, controls } = screenContent();
   return {
     html,
-    options: [...options, ...resumeOffer()],
+    options: [...options, ...resumeOffer(), ...restartOffer()],
     controls: isOnTitleScreen() ? controls : [BACK, ...controls],
   };
 }
@@ -76,8 +76,26 @@ function resumeOffer() {
   const place = isOnTitleScreen() || reader.cameFromUrl ? placeToResume() : undefined;
   if (!place) return [];
 
-  const label = `${LABELS.resume} ${SCENES[place.sceneIndex].title}`;
-  return [{ label, className: "resume", action: () => restorePlace(place) }];
+  const resume = () => {
+    enterScene(place.sceneIndex);
+    restorePlace(place);
+  };
+  return [{ label: `${LABELS.resume} ${SCENES[place.sceneIndex].title}`, className: "offer", action: resume }];
+}
+
+/**
+ * Offers to erase all progress on the title screen, and a scene's progress when the reader returns to it.
+ * @returns {Control[]}
+ */
+function restartOffer() {
+  const className = "offer restart";
+  if (isOnTitleScreen()) {
+    const hasStarted = placeToResume() || SCENES.some((_, index) => hasProgress(index));
+    return hasStarted ? [{ label: LABELS["start-again"], className, action: eraseAllProgress }] : [];
+  }
+
+  const action = () => resetScene(reader.sceneIndex);
+  return reader.notice === "returned" ? [{ label: LABELS["restart-scene"], className, action }] : [];
 }
 
 /**
@@ -99,17 +117,17 @@ function taskContent(run) {
   // The playground is the only task that the reader may skip.
   const skip = isPlayground(screen) ? [NEXT] : [];
 
-  if (state.successText) {
+  if (state.isSolved) {
     if (disabledRule) done.add(disabledRule);
 
     const nextRule = screen.runs.findIndex((_, rule) => rule > 0 && !done.has(rule));
     const tryNextRule = { label: LABELS["another-rule"], action: () => pick(nextRule) };
     const controls = nextRule < 0 ? [tryAgain, primary(NEXT)] : [primary(tryNextRule), ...skip];
-    return { html: narration + successCallout(state.successText), options: [], controls };
+    return { html: narration + successCallout(state.verdict), options: [], controls };
   }
 
   if (state.moves.length === 0) {
-    const html = `${narration}<p>${LABELS.missed}</p>${hint}`;
+    const html = `${narration}<p>${state.verdict}</p>${hint}`;
     return { html, options: [], controls: [primary(tryAgain), SHOW_ME, ...skip] };
   }
 

@@ -30,7 +30,8 @@ import { byId } from "./dom.js";
  * @property {string} svg The nodes as they are now.
  * @property {number} height
  * @property {string} description The picture in words.
- * @property {string} successText Empty unless the task is solved.
+ * @property {string} verdict Empty until the task has no moves left.
+ * @property {boolean} isSolved
  * @property {number} bestMove The index of the first move of a shortest solution, or -1 if there is none.
  * @property {Move[]} moves
  */
@@ -107,12 +108,13 @@ function stateAt(index) {
     moves.push(moveAt(transitions[offset], transitions[offset + 1]));
   }
 
-  const [svg, height, description, successText] = essay.parts[appearance];
+  const [svg, height, description, verdict, isSolved] = essay.parts[appearance];
   return {
     svg: textAt(svg),
     height,
     description: textAt(description),
-    successText: textAt(successText),
+    verdict: textAt(verdict),
+    isSolved,
     bestMove: bestMoveNumber - 1,
     moves,
   };

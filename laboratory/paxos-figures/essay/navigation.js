@@ -15,12 +15,17 @@ import { ignoreErrors } from "./dom.js";
 
 export const reader = {
   sceneIndex: 0,
-  screenIndex: 0,
+
+  /** For each scene, the screen that the reader is on or left it on. */
+  screenIndices: SCENES.map(() => 0),
 
   /** @type {Map<Screen, Progress>} */
   progressByScreen: new Map(),
 
-  /** @type {"hint" | "rewound" | null} The extra text that the last click has brought up. */
+  /**
+   * The extra text or button that the last action has brought up. "returned" means that it led to a played scene.
+   * @type {"hint" | "rewound" | "returned" | null}
+   */
   notice: null,
 
   /** Whether a link, a bookmark or the browser's history led here, and the reader hasn't used a control since. */
@@ -31,8 +36,12 @@ export function currentScene() {
   return SCENES[reader.sceneIndex];
 }
 
+export function currentScreenIndex() {
+  return reader.screenIndices[reader.sceneIndex];
+}
+
 export function currentScreen() {
-  return currentScene().screens[reader.screenIndex];
+  return currentScene().screens[currentScreenIndex()];
 }
 
 export function currentProgress() {
@@ -44,11 +53,11 @@ export function currentRun() {
 }
 
 export function isOnTitleScreen() {
-  return reader.sceneIndex === 0 && reader.screenIndex === 0;
+  return reader.sceneIndex === 0 && currentScreenIndex() === 0;
 }
 
 export function isAtEndOfScene() {
-  return reader.screenIndex === currentScene().screens.length - 1;
+  return currentScreenIndex() === currentScene().screens.length - 1;
 }
 
 /**
@@ -86,30 +95,43 @@ export function initialMoveCount(screen, run) {
 }
 
 /**
- * Goes to a scene's first screen, resets that screen, and adds a history entry.
+ * Whether the reader has done anything in a scene.
+ * @param {number} index
+ */
+export function hasProgress(index) {
+  /** @param {Screen} screen */
+  const isPlayed = (screen) => {
+    const { path, picked, done } = progressOn(screen);
+    return picked !== null || done.size > 0 || path.length > (screen.runs[0]?.given ?? 0);
+  };
+  return reader.screenIndices[index] > 0 || SCENES[index].screens.some(isPlayed);
+}
+
+/**
+ * Goes to the screen on which the reader left a scene, and adds a history entry. The opening starts with the title.
  * @param {number} index
  */
 export function enterScene(index) {
   reader.sceneIndex = index;
-  reader.screenIndex = 0;
-  reader.progressByScreen.delete(currentScreen());
+  if (index === 0) showScreen(0);
+  reader.notice = hasProgress(index) ? "returned" : null;
 
   const url = sceneUrl(index);
   if (location.href !== url) ignoreErrors(() => history.pushState(null, "", url));
 }
 
 /**
- * Enters a scene after resetting all its screens.
+ * Erases the reader's progress in a scene.
  * @param {number} index
  */
-export function restartScene(index) {
+export function resetScene(index) {
+  reader.screenIndices[index] = 0;
   for (const screen of SCENES[index].screens) {
     reader.progressByScreen.delete(screen);
   }
-  enterScene(index);
 }
 
-/** Starts the scene that the URL names, or else the first one. */
+/** Enters the scene that the URL names, or else the first one. */
 export function followUrl() {
   const namedIndex = SCENES.findIndex(({ id }) => location.hash === `#${id}`);
   const index = Math.max(namedIndex, 0);
@@ -117,17 +139,21 @@ export function followUrl() {
   const url = sceneUrl(index);
   if (location.href !== url) ignoreErrors(() => history.replaceState(null, "", url));
 
-  restartScene(index);
-  reader.notice = null;
+  enterScene(index);
   reader.cameFromUrl = true;
 }
 
 export function goForward() {
-  if (isAtEndOfScene()) {
-    enterScene(reader.sceneIndex + 1);
-  } else {
-    reader.screenIndex += 1;
+  if (!isAtEndOfScene()) {
+    showScreen(currentScreenIndex() + 1);
+    return;
   }
+
+  // An unfinished scene continues where the reader left it, and a finished one can be read again.
+  enterScene(reader.sceneIndex + 1);
+  const run = currentRun();
+  const hasOpenTask = run && !replay(run, currentProgress().path).state.isSolved;
+  if (isAtEndOfScene() && !hasOpenTask) showScreen(0);
 }
 
 /** Undoes the last move or pick. If there is none, goes to the previous screen. */
@@ -139,11 +165,11 @@ export function goBack() {
     path.pop();
   } else if (picked !== null) {
     pick(null);
-  } else if (reader.screenIndex > 0) {
-    reader.screenIndex -= 1;
+  } else if (currentScreenIndex() > 0) {
+    showScreen(currentScreenIndex() - 1);
   } else {
     enterScene(reader.sceneIndex - 1);
-    reader.screenIndex = currentScene().screens.length - 1;
+    if (!hasProgress(reader.sceneIndex)) showScreen(currentScene().screens.length - 1);
   }
 }
 
@@ -179,6 +205,11 @@ export function showMe() {
 
   const followsBook = path.every((move, index) => move === run.path[index]);
   path.push(followsBook ? run.path[path.length] : bestMove());
+}
+
+/** @param {number} index */
+function showScreen(index) {
+  reader.screenIndices[reader.sceneIndex] = index;
 }
 
 /**

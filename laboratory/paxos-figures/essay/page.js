@@ -4,9 +4,9 @@ import { currentContent } from "./content.js";
 import { LABELS, SCENES, ruleText } from "./data.js";
 import { byId, setChildren } from "./dom.js";
 import { currentProgress, currentScene, currentScreen, isOnTitleScreen, reader } from "./navigation.js";
-import { followUrl, goBack, pick, restartScene } from "./navigation.js";
+import { enterScene, followUrl, goBack, pick } from "./navigation.js";
 import { renderPicture, resetLayout } from "./picture.js";
-import { placeBeforeReload, restorePlace, saveForNextVisit, saveForReload } from "./storage.js";
+import { placeBeforeReload, restorePlace, restoreSavedPlaces, saveForNextVisit, saveForReload } from "./storage.js";
 
 /** @import { Control } from "./content.js" */
 /** @import { Scene } from "./data.js" */
@@ -14,13 +14,17 @@ import { placeBeforeReload, restorePlace, saveForNextVisit, saveForReload } from
 /** Whether this copy is part of the book's site, where the chapters and the other edition are next to it. */
 const isOnSite = Boolean(document.querySelector("meta[property='og:image']"));
 
+/** Whether this copy is in the `docs` folder of a clone or an archive, which has the chapters as Markdown. */
+let isInClone = false;
+
 start();
 
 function start() {
   setChildren("scenes", SCENES.map(createSceneLink));
-  setUpEditionLink();
+  detectClone();
   renderOnWidthChange();
   addEventListener("keydown", handleKey);
+  addEventListener("click", ignoreSecondClick, { capture: true });
   addEventListener("hashchange", () => {
     followUrl();
     render();
@@ -28,6 +32,7 @@ function start() {
 
   // Check for a reload first, because `followUrl` may rewrite the URL.
   const place = placeBeforeReload();
+  restoreSavedPlaces();
   followUrl();
   if (place) restorePlace(place);
 
@@ -69,16 +74,18 @@ function renderHeader() {
   sceneLinks.children[reader.sceneIndex].setAttribute("aria-current", "step");
 
   const editionLink = byId("edition");
+  editionLink.hidden = !isOnSite && !isInClone;
   if (!editionLink.hidden) editionLink.setAttribute("href", `${editionLink.dataset.file}#${id}`);
 }
 
 /** @param {string} html */
 function renderText(html) {
   byId("text").innerHTML = html;
-  if (!isOnSite) return;
+  if (!isOnSite && !isInClone) return;
 
   for (const link of byId("text").querySelectorAll("a")) {
-    link.href = (link.dataset.chapter ?? "").replace(".md", ".html");
+    const chapter = link.dataset.chapter ?? "";
+    link.href = isOnSite ? chapter.replace(".md", ".html") : `src/${chapter}`;
   }
 }
 
@@ -158,7 +165,18 @@ function activate({ action, target }) {
   if (!isSameScreen || !target) scrollTo(0, 0);
 }
 
-/** Clears the hint and the offer to resume, which last only until the reader's next action. */
+/**
+ * The first half of a double click replaces the buttons, so the second would press one that the reader hasn't seen.
+ * @param {MouseEvent} event
+ */
+function ignoreSecondClick(event) {
+  if (event.detail !== 2) return;
+
+  event.preventDefault();
+  event.stopPropagation();
+}
+
+/** Clears the hint and the offers to resume or restart, which last only until the reader's next action. */
 function dismissNotices() {
   reader.notice = null;
   reader.cameFromUrl = false;
@@ -195,9 +213,8 @@ function createSceneLink({ id, title }, index) {
     // In a preview, following the link would replace the essay with the page around it.
     event.preventDefault();
     dismissNotices();
-    restartScene(index);
+    enterScene(index);
     render();
-    saveForNextVisit();
   });
   return link;
 }
@@ -209,18 +226,15 @@ function sceneSymbol(index) {
   return SCENES[index].id.match(/^\d+/)?.[0] ?? "★";
 }
 
-/** Shows the link to the other language's edition, unless this file has been shared on its own. */
-function setUpEditionLink() {
-  const link = byId("edition");
-  link.hidden = !isOnSite;
-
+/** Turns on the links to the chapters and the other edition in a clone. A file that is shared alone has no links. */
+function detectClone() {
   const isInDocsFolder = location.protocol === "file:" && /\/docs\/[^/]*$/.test(location.pathname);
   if (!isInDocsFolder) return;
 
-  // If one of the book's pictures loads, this is a clone or an archive, which contains both editions.
+  // If one of the book's pictures loads, the book's other files are there too.
   const probe = new Image();
   probe.addEventListener("load", () => {
-    link.hidden = false;
+    isInClone = true;
     render();
   });
   probe.src = "src/figures/invent/1.svg";

@@ -3,7 +3,8 @@
 import { moveControls } from "./content.js";
 import { PICTURE_WIDTH, hasNumberedList, isPlayground, isTask, replay } from "./data.js";
 import { byId, setChildren } from "./dom.js";
-import { currentProgress, currentRun, currentScene, currentScreen, progressOn, reader } from "./navigation.js";
+import { currentProgress, currentRun, currentScene, currentScreen, currentScreenIndex } from "./navigation.js";
+import { progressOn, reader } from "./navigation.js";
 
 /** @import { Control } from "./content.js" */
 /** @import { Run, Screen } from "./data.js" */
@@ -57,7 +58,7 @@ function currentFigure() {
 
   // A screen without a run keeps the previous picture. At the start of a scene, it previews the first run.
   const { screens } = currentScene();
-  const screensSoFar = screens.slice(0, reader.screenIndex + 1);
+  const screensSoFar = screens.slice(0, currentScreenIndex() + 1);
   const source = screensSoFar.filter((screen) => screen.runs.length > 0).pop();
   if (!source) {
     const [firstRun] = screens.flatMap((screen) => screen.runs);
@@ -69,7 +70,7 @@ function currentFigure() {
 
   // After a task, show the reader's own solution if there is one.
   const { path } = progressOn(source);
-  const isSolved = replay(run, path).state.successText !== "";
+  const { isSolved } = replay(run, path).state;
   return { run, path: isSolved ? path : run.path };
 }
 

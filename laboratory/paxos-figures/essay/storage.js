@@ -1,74 +1,113 @@
-// Saves and restores the reader's *place*: the current screen, and the progress on every screen in its scene.
+// Saves and restores the reader's *place* in each scene: their current screen, and their progress on every screen.
 //
-// Session storage always has the latest place, for a reload. Local storage has the place for the next visit. It changes
-// only when the reader moves on, because looking back or opening a bookmark must not overwrite it.
+// Local storage has each scene's place under its own key, so that two tabs don't overwrite each other's scenes, and a
+// copy of the latest one, which the reader can resume. It changes only when the reader moves on, because looking back
+// or opening a bookmark must not overwrite it. Session storage always has the place on display, for a reload.
 
 import { LABELS, SCENES, isTask, replay } from "./data.js";
 import { ignoreErrors } from "./dom.js";
-import { currentScene, enterScene, initialMoveCount, interactiveRun, progressOn, reader } from "./navigation.js";
+import { currentScene, currentScreenIndex, initialMoveCount, interactiveRun, progressOn } from "./navigation.js";
+import { reader, resetScene } from "./navigation.js";
 
-/** @import { Screen } from "./data.js" */
+/** @import { Scene, Screen } from "./data.js" */
 /** @import { Progress } from "./navigation.js" */
 
 /** @typedef {{ sceneIndex: number, screenIndex: number, progress: Progress[] }} Place */
 
-const STORAGE_KEY = `invent-paxos-${LABELS.language}`;
+const LATEST_PLACE_KEY = `invent-paxos-${LABELS.language}`;
 
 export function saveForReload() {
-  ignoreErrors(() => sessionStorage.setItem(STORAGE_KEY, serialisePlace()));
+  ignoreErrors(() => sessionStorage.setItem(LATEST_PLACE_KEY, serialisePlace()));
 }
 
+/** Skips the opening scene, which has nothing to lose. */
 export function saveForNextVisit() {
-  const hasStarted = reader.sceneIndex > 0 || reader.screenIndex > 0;
-  if (hasStarted) ignoreErrors(() => localStorage.setItem(STORAGE_KEY, serialisePlace()));
+  if (reader.sceneIndex === 0) return;
+
+  for (const key of [sceneKey(currentScene()), LATEST_PLACE_KEY]) {
+    ignoreErrors(() => localStorage.setItem(key, serialisePlace()));
+  }
+}
+
+/** Restores the reader's place in every scene that they have played on an earlier visit. */
+export function restoreSavedPlaces() {
+  // Earlier versions saved only the latest place, which the next move in another scene would overwrite.
+  ignoreErrors(() => {
+    const json = localStorage.getItem(LATEST_PLACE_KEY) ?? "";
+    const key = sceneKey(JSON.parse(json));
+    if (!localStorage.getItem(key)) localStorage.setItem(key, json);
+  });
+
+  for (const scene of SCENES) {
+    const place = savedPlace(sceneKey(scene));
+    if (place) restorePlace(place);
+  }
 }
 
 /** Returns the place to restore after a reload. A reload keeps the URL fragment, whereas reopening the file doesn't. */
 export function placeBeforeReload() {
-  const place = ignoreErrors(() => parsePlace(sessionStorage.getItem(STORAGE_KEY)));
+  const place = ignoreErrors(() => parsePlace(sessionStorage.getItem(LATEST_PLACE_KEY)));
   return place && location.hash === `#${SCENES[place.sceneIndex].id}` ? place : undefined;
 }
 
-/** Returns the place saved for this visit, unless the reader is already there. */
+/** Returns the place where the reader last played, unless it is in the current scene. */
 export function placeToResume() {
-  return ignoreErrors(() => {
-    const json = localStorage.getItem(STORAGE_KEY);
-    return json === serialisePlace() ? undefined : parsePlace(json);
-  });
+  const place = savedPlace(LATEST_PLACE_KEY);
+  return place?.sceneIndex === reader.sceneIndex ? undefined : place;
 }
 
-/** @param {Place} place */
-export function restorePlace(place) {
-  enterScene(place.sceneIndex);
-  reader.screenIndex = place.screenIndex;
+/**
+ * Restores a scene's screen and progress, without entering the scene.
+ * @param {Place} place
+ */
+export function restorePlace({ sceneIndex, screenIndex, progress }) {
+  resetScene(sceneIndex);
+  reader.screenIndices[sceneIndex] = screenIndex;
 
-  for (const [index, screen] of currentScene().screens.entries()) {
-    reader.progressByScreen.set(screen, place.progress[index]);
+  for (const [index, screenProgress] of progress.entries()) {
+    reader.progressByScreen.set(SCENES[sceneIndex].screens[index], screenProgress);
   }
+}
+
+/** Erases the reader's progress in every scene, both on the page and in storage. */
+export function eraseAllProgress() {
+  for (const index of SCENES.keys()) resetScene(index);
+  for (const key of [...SCENES.map(sceneKey), LATEST_PLACE_KEY]) ignoreErrors(() => localStorage.removeItem(key));
+}
+
+/** @param {Scene} scene */
+function sceneKey({ id }) {
+  return `${LATEST_PLACE_KEY}-${id}`;
+}
+
+/** @param {string} key */
+function savedPlace(key) {
+  return ignoreErrors(() => parsePlace(localStorage.getItem(key)));
 }
 
 function serialisePlace() {
   const { id, screens } = currentScene();
   const stored = screens.map(progressOn).map((progress) => ({ ...progress, done: [...progress.done] }));
-  return JSON.stringify({ id, position: reader.screenIndex, stored });
+  return JSON.stringify({ id, position: currentScreenIndex(), stored });
 }
 
 /**
  * Another version of the essay may have saved a place that doesn't fit this one. In that case, this function either
- * returns `undefined` or throws.
+ * returns `undefined` or throws. A place still fits a scene that has gained screens at its end.
  * @param {string | null} json
  * @returns {Place | undefined}
  */
 function parsePlace(json) {
+  /** @type {{ id: string, position: number, stored: Progress[] }} */
   const { id, position: screenIndex, stored } = JSON.parse(json ?? "{}");
   const sceneIndex = SCENES.findIndex((scene) => scene.id === id);
   if (sceneIndex < 0) return undefined;
 
   const { screens } = SCENES[sceneIndex];
-  if (!isIndexOf(screens, screenIndex) || stored?.length !== screens.length) return undefined;
-  if (!screens.every((screen, index) => isReachable(screen, stored[index]))) return undefined;
+  if (!isIndexOf(screens, screenIndex) || stored.length > screens.length) return undefined;
+  if (!stored.every((progress, index) => isReachable(screens[index], progress))) return undefined;
 
-  const progress = screens.map((_, index) => ({ ...stored[index], done: new Set(stored[index].done) }));
+  const progress = stored.map(({ path, picked, done }) => ({ path, picked, done: new Set(done) }));
   return { sceneIndex, screenIndex, progress };
 }
 

@@ -196,7 +196,7 @@ test("Paxos survives a crash, and a click on a node or an envelope makes its mov
     ]);
 
     for (const target of ["n2", "n1", "from n1", "n3", "from n3"]) await click(target);
-    assert.match(await page.value(TEXT), /✓ Paxos holds. Rule 3 did it.*without n2/s);
+    assert.match(await page.value(TEXT), /✓ Paxos holds. Rule 3 applied.*without n2/s);
     assert.match(await page.value(PICTURE), /n2 is down.*Chosen: blue/);
   }));
 
@@ -252,7 +252,9 @@ test("the essay doesn't use the glossary's terms for logs and membership in thei
 
 const PHONE = { width: 390, height: 844, still: true };
 const RIGHT = `document.body.dispatchEvent(new KeyboardEvent("keydown", { key: "ArrowRight", bubbles: true }))`;
-const SCREEN = `[${TITLE}, ${TEXT}, ${PICTURE}, ${BUTTONS}, location.hash]`;
+// The offers to resume or restart depend on how the reader got to a screen, so they aren't part of it.
+const OFFERS = `[...document.querySelectorAll("button.offer")].map((it) => it.textContent)`;
+const SCREEN = `[${TITLE}, ${TEXT}, ${PICTURE}, ${BUTTONS}.filter((it) => !${OFFERS}.includes(it)), location.hash]`;
 const LAST_SCENE = `document.querySelector("#scenes :last-child").hasAttribute("aria-current")`;
 
 for (const file of ["invent.html", "invent.zh.html"]) {
@@ -380,8 +382,11 @@ for (const file of ["invent.html", "invent.zh.html"]) {
     read(`${file}#5-ask-first`, PHONE, async (page) => {
       for (let press = 0; press < 3; press += 1) await page.value(RIGHT);
       const before = await page.value(SCREEN);
-      // These scenes begin with prose, a task, the saved scene's own first screen, the card of rules, and the playground.
-      for (const { id, title } of [2, 3, 5, 8, 11].map((at) => scenes[at])) {
+      await visit(page, "#5-ask-first");
+      assert.deepEqual(await page.value(SCREEN), before);
+
+      // These scenes begin with prose, a task, the card of rules, and the playground.
+      for (const { id, title } of [2, 3, 8, 11].map((at) => scenes[at])) {
         await visit(page, `#${id}`);
         assert.deepEqual(await page.value(`[${TITLE}, ${RESUME}, (${problems})(false)]`), [
           title,
@@ -400,7 +405,126 @@ for (const file of ["invent.html", "invent.zh.html"]) {
       await visit(page, "");
       assert.deepEqual(await page.value(RESUME), [`${labels.resume} ${scenes[2].title}`]);
     }));
+
+  const clickScene = (/** @type {number} */ index) => `document.getElementById("scenes").children[${index}].click()`;
+  const FORWARD_THREE_TIMES = [RIGHT, RIGHT, RIGHT].join(";");
+
+  test(`${file} keeps the place in every scene, however the reader leaves it`, () =>
+    read(`${file}#4-vote-again`, PHONE, async (page) => {
+      const places = [];
+      const move = async (/** @type {string} */ statement, /** @type {number} */ index) => {
+        await page.value(statement);
+        await page.until(`${TITLE} === "${scenes[index].title}"`);
+      };
+      await page.value(FORWARD_THREE_TIMES);
+      await move(clickScene(5), 5);
+      await page.value(FORWARD_THREE_TIMES);
+      places[5] = await page.value(SCREEN);
+
+      await move("history.back()", 4);
+      await page.value(RIGHT);
+      places[4] = await page.value(SCREEN);
+      await move("history.forward()", 5);
+      assert.deepEqual(await page.value(SCREEN), places[5], "Back, Next and Forward");
+
+      for (const reopen of [() => {}, () => page.leave("location.reload()"), () => visit(page, "")]) {
+        await reopen();
+        for (const index of [4, 5, 5]) {
+          await move(clickScene(index), index);
+          assert.deepEqual(await page.value(SCREEN), places[index], `scene ${index} after ${reopen}`);
+          assert.deepEqual(await page.value(`(${problems})(false)`), []);
+        }
+      }
+
+      await move(clickScene(4), 4);
+      for (let press = 0; press < 60 && (await page.value(TITLE)) !== scenes[5].title; press += 1)
+        await page.value(RIGHT);
+      assert.deepEqual(await page.value(SCREEN), places[5], "Next leads into the unfinished scene");
+    }));
+
+  test(`starting ${file} again erases everything, and starting a scene again only that scene`, () =>
+    read(file, PHONE, async (page) => {
+      const readToEnd = () => page.value(`(${walk})(() => ${BUTTONS}, 300)`);
+      const firstReading = await readToEnd();
+
+      await page.value(clickScene(3));
+      await page.click(labels["restart-scene"]);
+      await page.leave("location.reload()");
+      assert.deepEqual(await page.value(OFFERS), []);
+      assert.equal(await page.value(`document.querySelectorAll("#moves .move").length`), 2);
+
+      await page.value(clickScene(4));
+      assert.match(await page.value(TEXT), /✓/);
+
+      for (const reopen of [() => {}, () => visit(page, "")]) {
+        await page.value(clickScene(0));
+        await page.click(labels["start-again"]);
+        await reopen();
+        assert.deepEqual(await readToEnd(), firstReading);
+      }
+    }));
 }
+
+test("a place that the last release saved still opens, also after a move in another scene", () =>
+  read("invent.html", {}, async (page) => {
+    const stored = Array.from({ length: 15 }, () => ({ path: [], picked: null, done: [] }));
+    stored[1].path = [0, 1];
+    stored[13].path = [0, 0, 0];
+    const place = JSON.stringify({ id: "5-ask-first", position: 1, stored });
+    await page.leave(`localStorage.setItem("invent-paxos-en", '${place}'); location.reload()`);
+    assert.ok((await page.value(BUTTONS)).includes("Resume: 5. Ask first"));
+
+    await page.value(`document.querySelector("a[href='#2-copies']").click()`);
+    await page.click("Next");
+    await page.leave("location.reload()");
+    await page.value(`document.querySelector("a[href='#5-ask-first']").click()`);
+    assert.match(await page.value(PICTURE), /n1 has voted for blue. n2 has not voted. n3 has voted for green/);
+  }));
+
+test("the text about the overwritten vote stands beside the reader's own run", () =>
+  read("invent.html#5-ask-first", {}, async (page) => {
+    const seen = await page.value(`(${walk})(() => ${PICTURE}, 60)`);
+    const pictureBeside = (/** @type {string} */ words) => seen.find(({ text }) => text.includes(words)).problems;
+    assert.match(pictureBeside("overwrote a vote"), /Chosen: blue. Chosen: green/);
+    assert.doesNotMatch(pictureBeside("Rule 5."), /Chosen: blue/);
+  }));
+
+test(`moves that don't need the repair get no tick, and "Show me" leads to moves that do`, () =>
+  read("invent.html#6-promises", {}, async (page) => {
+    for (let press = 0; press < 60 && !(await page.value(TEXT)).startsWith("Repeat"); press += 1)
+      await page.value(RIGHT);
+    for (const move of ["n3 asks n2", "The proposal of n3 reaches n2", "n1 asks n2", "n1 asks n2 again"])
+      await page.click(move);
+    await page.click("The proposal of n1 reaches n2");
+    assert.match(await page.value(TEXT), /^[^✓]*did not need your repair/);
+
+    for (let move = 0; move < 10 && (await page.value(BUTTONS)).includes("Show me"); move += 1)
+      await page.click("Show me");
+    assert.match(await page.value(TEXT), /✓ Your repair holds. Rule 6 applied/);
+  }));
+
+test("a double click counts as one click, on every button and shape", async () => {
+  /** Goes through scene 3 with the mouse, and returns the screen after each click. */
+  const playScene = async (/** @type {number[]} */ clickCounts) => {
+    const screens = [];
+    await read("invent.html#3-a-majority", { still: true }, async (page) => {
+      const shapes = ["n1", "n3", "n2"].map((node) => `#picture [data-target='${node}']`);
+      for (const selector of [...shapes, ".primary", ".primary", ".repair:nth-child(2)", ".primary", ".primary"]) {
+        const { x, y, width, height } = await page.value(
+          `document.querySelector("${selector}").getBoundingClientRect().toJSON()`,
+        );
+        const position = { x: x + width / 2, y: y + height / 2 };
+        for (const clickCount of clickCounts) {
+          for (const type of ["mousePressed", "mouseReleased"])
+            await page.send("Input.dispatchMouseEvent", { type, ...position, button: "left", clickCount });
+        }
+        screens.push(await page.value(SCREEN));
+      }
+    });
+    return screens;
+  };
+  assert.deepEqual(await playScene([1, 2]), await playScene([1]));
+});
 
 test("a stored place that doesn't fit the essay is ignored", () =>
   read("invent.html#2-copies", {}, async (page) => {
@@ -415,7 +539,11 @@ test("a stored place that doesn't fit the essay is ignored", () =>
     ];
     for (const [pattern, replacement] of changes) {
       await page.leave(
-        `sessionStorage.setItem("${key}", ${JSON.stringify(stored.replace(pattern, replacement))}); location.reload()`,
+        `for (const storage of [sessionStorage, localStorage]) {
+          storage.clear();
+          storage.setItem("${key}", ${JSON.stringify(stored.replace(pattern, replacement))});
+        }
+        location.reload()`,
       );
       assert.equal(await page.value(TEXT), start);
     }
@@ -461,7 +589,7 @@ test("on a phone, each drawing fills its frame", () =>
     );
   }));
 
-test("in a clone, each edition links to the same scene of the other, and to no Markdown", async () => {
+test("in a clone, each edition links to the same scene of the other, and to the chapters", async () => {
   const page = await open(browser, `${docs("invent.html").href}#4-vote-again`, {
     width: 1200,
     height: 630,
@@ -476,18 +604,18 @@ test("in a clone, each edition links to the same scene of the other, and to no M
     await page.until(`Boolean(document.getElementById("edition").href)`);
     await page.value(`location.hash = "what-you-have-invented"`);
     await page.until(`${TITLE} === "What you have invented"`);
-    const markdown = `() => [...document.links].map((it) => it.href).filter((it) => it.endsWith(".md"))`;
-    const seen = await page.value(`(${walk})(${markdown}, 300)`);
+    const links = `() => [...document.querySelectorAll("#text a")].map((it) => it.href)`;
+    const seen = await page.value(`(${walk})(${links}, 300)`);
     assert.deepEqual(
       seen.flatMap((it) => it.problems),
-      [],
-      "a browser would show the source of a chapter",
+      ["src/five-steps.md", "src/one-acceptor.md"].map((chapter) => docs(chapter).href),
     );
     assert.deepEqual(page.errors, []);
     if (process.env.UPDATE_GOLDEN) {
-      // Without a saved place, the opening screen has no "Resume" button.
-      await page.value(`localStorage.clear(); location.hash = "start"`);
+      // Without any progress, the opening screen has no offers.
+      await page.value(`location.hash = "start"`);
       await page.until(`document.body.classList.contains("opening")`);
+      await page.click("Start again");
       const { data } = await page.send("Page.captureScreenshot");
       writeFileSync(docs("src/figures/invent/preview.png"), data, "base64");
     }

@@ -11,7 +11,7 @@
 //! | `<details>` on one line | a hint. It makes the screen a task, whose picture shows a solution |
 //! | `<details>` around other blocks | a repair that the reader can choose. An incorrect one has a picture to play |
 //!
-//! Links are active only on the website, because they wouldn't work in a file that is shared on its own.
+//! Links are active only on the website and in a clone, because they wouldn't work in a file that is shared alone.
 
 use pulldown_cmark::{Parser, html::push_html};
 
@@ -146,7 +146,7 @@ fn markdown_to_html(markdown: &str) -> String {
     let mut html = String::new();
     push_html(&mut html, Parser::new(markdown));
 
-    // The links become `data-chapter` attributes, which the page turns back into links when it is on the website.
+    // The links become `data-chapter` attributes, which the page turns back into links if the chapters are there.
     let mut html = html.replace("<a href=\"src/", "<a href=\"").replace("<a href=\"", "<a data-chapter=\"");
 
     // When bold text ends with punctuation, Markdown needs a space before the next Chinese character. The page doesn't,

@@ -5,7 +5,7 @@
 //! proposal. A test checks that, with all seven rules, each move has the same effect as on the replicas of
 //! `paxos-basic`.
 
-use std::cmp::Reverse;
+use std::{cmp::Reverse, collections::BTreeSet};
 
 use paxos_messages::Ballot;
 use paxos_process::{NodeId, NodeSet};
@@ -169,11 +169,13 @@ pub(super) struct Cluster {
     nodes: [Node; 3],
     /// The proposals that a majority has voted for, oldest first. The reader can see this, but the nodes can't.
     pub(super) chosen: Vec<Vote>,
+    /// The values that nodes have returned to their clients. A client keeps its answer even if the node crashes.
+    answers: BTreeSet<Colour>,
 }
 
 impl Cluster {
     pub(super) fn new(design: Design) -> Self {
-        Self { design, nodes: [Node::default(); 3], chosen: Vec::new() }
+        Self { design, nodes: [Node::default(); 3], chosen: Vec::new(), answers: BTreeSet::new() }
     }
 
     pub(super) const fn node(&self, id: NodeId) -> &Node {
@@ -191,7 +193,7 @@ impl Cluster {
 
     /// Whether `value` is chosen, or a node has returned it to its client.
     pub(super) fn has_won(&self, value: Colour) -> bool {
-        self.chosen.iter().any(|vote| vote.value == value) || self.nodes.iter().any(|node| node.learned == Some(value))
+        self.chosen.iter().any(|vote| vote.value == value) || self.answers.contains(&value)
     }
 
     /// Applies a move, and returns the events that it causes.
@@ -421,6 +423,7 @@ impl Cluster {
     fn learn(&mut self, id: NodeId, value: Colour, events: &mut Vec<Event>) {
         if self.node(id).learned.is_none() {
             self.node_mut(id).learned = Some(value);
+            self.answers.insert(value);
             events.push(Event::Learned(id, value));
         }
     }

@@ -56,7 +56,8 @@ pub(super) enum Links {
 pub(super) enum Goal {
     /// Cause a [`Failure`].
     BreakDesign,
-    /// Attack a repaired design. The reader wins if the moves run out without a failure.
+    /// Attack a repaired design. The reader wins if the moves run out without a failure. Until the design is complete,
+    /// the moves must also have needed its newest rule.
     TestRepair,
     /// Get a value chosen.
     ChooseValue,
@@ -191,13 +192,20 @@ impl DecisionGame {
             && !(forbids_concurrent_attempts && PROPOSERS.into_iter().any(has_proposal_in_flight))
     }
 
-    /// Returns the rule that caused a refusal or a change of value in `event`, if there was one.
+    /// Returns the rule that blocked an attack in `event`, if there was one.
     fn responsible_rule(&self, event: Event) -> Option<Rule> {
+        let has_voted = |id| self.cluster.node(id).vote.is_some();
+        let are_both_in_flight = PROPOSERS.into_iter().all(|id| self.cluster.node(id).proposal.is_some());
+
         let rule = match event {
-            Event::ProposalDelivered { reply: Err(Refusal::Voted(_)), .. } => Rule::Majority,
-            Event::ProposalDelivered { reply: Err(_), .. } | Event::PrepareDelivered { reply: Err(_), .. } => {
-                Rule::Promise
+            // Without rule 1, each proposer would already have given its own value to its client.
+            Event::Proposed { .. } if are_both_in_flight && !self.cluster.design.has_prepare_phase() => Rule::Majority,
+            // This refusal prevents nothing, because the node would otherwise have reported its vote.
+            Event::PrepareDelivered { to, reply: Err(_), .. } if has_voted(to) && !self.n2_relies_on_disk => {
+                return None;
             }
+            Event::ProposalDelivered { reply: Err(Refusal::Promised(_)), .. }
+            | Event::PrepareDelivered { reply: Err(Refusal::Promised(_)), .. } => Rule::Promise,
             Event::Proposed { vote, reports: [Some(own_vote), _], .. } if own_vote.value != vote.value => {
                 Rule::HighestBallot
             }
@@ -316,10 +324,13 @@ impl Game for DecisionGame {
 
         match (self.goal, self.failure()) {
             (Goal::BreakDesign, Some(_)) => Verdict::Won(localise!(strings, "broken")),
-            (Goal::TestRepair, None) => Verdict::Won(self.explain_survival(strings)),
+            (Goal::TestRepair, None) if self.is_paxos() || self.has_needed_repair() => {
+                Verdict::Won(self.explain_survival(strings))
+            }
+            (Goal::TestRepair, None) => Verdict::Lost(localise!(strings, "held-without-repair")),
             (Goal::ChooseValue, None) if is_decided(&self.cluster) => Verdict::Won(localise!(strings, "decided")),
             (Goal::Livelock, None) if self.is_livelock() => Verdict::Won(localise!(strings, "duel")),
-            _ => Verdict::Lost,
+            _ => Verdict::Lost(localise!(strings, "missed")),
         }
     }
 
@@ -343,25 +354,33 @@ impl Game for DecisionGame {
 }
 
 impl DecisionGame {
-    /// Returns the closing message for a design that has survived the reader's attack, including the rule that saved
-    /// it.
-    fn explain_survival(&self, strings: &StringTable) -> String {
-        let is_paxos = matches!(self.links, Links::Unrestricted | Links::Textbook);
+    /// Whether the reader attacks the finished algorithm, rather than the latest repair.
+    const fn is_paxos(&self) -> bool {
+        matches!(self.links, Links::Unrestricted | Links::Textbook)
+    }
+
+    /// Whether the design's newest rule has blocked an attack.
+    fn has_needed_repair(&self) -> bool {
         // The task that tests rule 4 already has rule 5 enabled, but rule 5 is never credited with a defence.
         let newest_rule =
             RULES.into_iter().rfind(|rule| *rule != Rule::OwnBallot && self.cluster.design.has_rule(*rule));
+        self.defending_rule == newest_rule
+    }
 
-        if !is_paxos && self.defending_rule != newest_rule {
-            return localise!(strings, "held-without-repair");
-        }
-
-        let headline = localise!(strings, if is_paxos { "paxos-holds" } else { "repair-holds" });
+    /// Returns the closing message for a design that has survived the reader's attack, including the rule that applied.
+    fn explain_survival(&self, strings: &StringTable) -> String {
+        let headline = localise!(strings, if self.is_paxos() { "paxos-holds" } else { "repair-holds" });
         let reason = self.defending_rule.map(|rule| localise!(strings, &format!("held-by-{}", rule as u8)));
-        let outcome = if is_decided(&self.cluster) {
+
+        // A crash erases what the node has learned, so a value can be chosen although no node can serve it yet.
+        let is_learned = NODES.into_iter().any(|id| self.cluster.node(id).learned.is_some());
+        let outcome = if !is_decided(&self.cluster) {
+            Some(localise!(strings, "held-undecided"))
+        } else if !is_learned {
+            Some(localise!(strings, "held-unlearned"))
+        } else {
             let crashed_node = NODES.into_iter().find(|id| self.cluster.node(*id).is_down);
             crashed_node.map(|node| localise!(strings, "held-with-crash", node))
-        } else {
-            Some(localise!(strings, "held-undecided"))
         };
 
         strings.paragraph([headline].into_iter().chain(reason).chain(outcome))

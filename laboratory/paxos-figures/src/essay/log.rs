@@ -311,7 +311,7 @@ impl Game for LogGame {
     fn verdict(&self, strings: &StringTable) -> Verdict {
         match self.history.last() {
             Some(Move::Heal) if self.is_solved() => Verdict::Won(localise!(strings, "log-holds")),
-            Some(Move::Heal) => Verdict::Lost,
+            Some(Move::Heal) => Verdict::Lost(localise!(strings, "missed")),
             Some(_) | None => Verdict::InProgress,
         }
     }

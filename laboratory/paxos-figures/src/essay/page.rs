@@ -136,10 +136,14 @@ impl<'a> Page<'a> {
             transitions.push(self.store_state(successor, stored_states));
         }
 
-        let win_message = if let Verdict::Won(message) = &state.verdict { message } else { "" };
-        let [drawing, description, win_message] =
-            [&state.drawing.svg, &state.description, win_message].map(|text| self.store_text(text));
-        let appearance = self.intern(&json!([drawing, state.drawing.height, description, win_message]));
+        let (verdict, is_solved) = match &state.verdict {
+            Verdict::InProgress => ("", false),
+            Verdict::Won(message) => (message.as_str(), true),
+            Verdict::Lost(message) => (message.as_str(), false),
+        };
+        let [drawing, description, verdict] =
+            [&state.drawing.svg, &state.description, verdict].map(|text| self.store_text(text));
+        let appearance = self.intern(&json!([drawing, state.drawing.height, description, verdict, is_solved]));
 
         // The best move is counted from 1, so that 0 can mean that there is none.
         let best_move = state.best_move().map_or(0, |index| index + 1);

@@ -1,5 +1,6 @@
 //! Tests for the essay. They check that each flawed design can be broken and Paxos can't, that both editions are
-//! complete, and that the generated files in `docs` are up to date.
+//! complete, and that the generated files in `docs` are up to date. `paxos-play/tests/essay-verdicts.mjs` checks the
+//! verdicts in those files against a second model.
 //!
 //! Tasks (which the reader plays) and scripts (which the reader watches) are looked up by the names of their pictures
 //! in `runs.rs`. For example, `"3"` is the task of breaking scene 3's design, and `"rule-2"` is the task that follows
@@ -96,16 +97,15 @@ fn each_design_can_be_broken_and_its_repair_survives_every_attack() {
     ] {
         assert!(contains_failure(&task_states(attack), failure), "scene {attack}");
 
-        let strings = Edition::English.string_table();
         for game in task_states(defence) {
-            assert!(game.failure().is_none() && game.verdict(&strings) != Verdict::Lost, "{defence}: {game:?}");
+            assert_eq!(game.failure(), None, "{defence}: {game:?}");
         }
 
-        // The closing message credits the new rule. Rule 2 has no such message, and rule 4's says "A promise did it".
+        // The closing message credits the new rule. Rule 2 has no such message, and rule 4's says "A promise applied".
         let rule = &defence["rule-".len()..];
-        let runs = runs_for_picture(defence, &strings).unwrap();
+        let runs = runs_for_picture(defence, &Edition::English.string_table()).unwrap();
         let Verdict::Won(reason) = &runs[0].final_state().verdict else { panic!("{defence}") };
-        assert!(["2", "4"].contains(&rule) || reason.contains(&format!("Rule {rule} did it")), "{defence}: {reason}");
+        assert!(["2", "4"].contains(&rule) || reason.contains(&format!("Rule {rule} applied")), "{defence}: {reason}");
     }
 }
 

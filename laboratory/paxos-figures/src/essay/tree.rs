@@ -47,7 +47,8 @@ pub(super) enum Verdict {
     InProgress,
     /// The reader has completed the task, and is shown this message.
     Won(String),
-    Lost,
+    /// No moves are left, and this message says why the task is still open.
+    Lost(String),
 }
 
 /// A rendered state of a game, with all the states that can follow it.
@@ -133,7 +134,7 @@ impl Run {
 
     /// Builds a run that the reader only watches. Its moves don't have to be among the game's available moves.
     pub(super) fn script<G: Game>(game: &G, moves: &[G::Move], decisive_move: usize, strings: &StringTable) -> Self {
-        let build_final_state = |game: &G| State::new(game, Verdict::Lost, Vec::new(), strings);
+        let build_final_state = |game: &G| State::new(game, Verdict::InProgress, Vec::new(), strings);
         let start = build_chain(game, moves, strings, &build_final_state);
         Self { start, path: vec![0; moves.len()], setup_len: 0, decisive_move: Some(decisive_move) }
     }
