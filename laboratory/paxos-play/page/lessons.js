@@ -11,6 +11,7 @@ import { MEMBERSHIP_LESSON } from "./membership-lesson.js";
 import { PARTITION_LESSON } from "./partition-lesson.js";
 import { loadList, saveList } from "./storage.js";
 
+/** @import { TaskFields } from "./task.js" */
 /** @import { Answer, Time, Timing, View } from "./types.js" */
 
 /**
@@ -33,14 +34,6 @@ import { loadList, saveList } from "./storage.js";
  * @property {string} hint
  * @property {string} script The lesson starts at the end of this script.
  * @property {string} rule Explains what happened and why. It must be true of every run that reaches the goal.
- */
-
-/**
- * @typedef {object} TaskFields
- * @property {string} solution Script commands that reach the goal, with comments.
- * @property {(answer: Answer) => string | null} checkGoal Says what is still missing, or returns `null` at the goal.
- * @property {boolean} [requiresGuess] Whether the student must first say whether a value is chosen, because reaching
- *   the goal would give that away.
  */
 
 /**

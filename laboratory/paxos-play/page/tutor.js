@@ -1,14 +1,16 @@
 // Leads the student through a lesson: shows its goal, asks its questions and gives the verdict. `lessons.js` describes
-// the three kinds of lesson, which are tasks, quizzes and trials.
+// the three kinds of lesson, which are tasks, quizzes and trials. `task.js` shows the tasks.
 
+import { button, showBanner } from "./banner.js";
 import { collapsible } from "./controls.js";
-import { byId, el, inputById, selectById, setChildren, setEnabled, setText } from "./dom.js";
+import { byId, el, inputById, selectById, setChildren, setEnabled } from "./dom.js";
 import { askQuestion, clearQuestion } from "./guide.js";
 import { LESSONS, commandsOf, lessonNumber, markFinished, scriptOf } from "./lessons.js";
 import { isInBook } from "./program.js";
+import { showTask, solutionButton } from "./task.js";
 
 /** @import { Clock } from "./clock.js" */
-/** @import { Branch, Lesson, Quiz, Task, Trial } from "./lessons.js" */
+/** @import { Branch, Lesson, Quiz, Trial } from "./lessons.js" */
 /** @import { OpenOptions } from "./run.js" */
 /** @import { Answer, Time, View } from "./types.js" */
 
@@ -103,7 +105,7 @@ export class Tutor {
     if (!answer.isPartial) setChildren(byId("help"), lesson && this.hintPanel(lesson));
     if (!lesson) return false;
 
-    if ("solution" in lesson) return this.showTask(lesson, answer, guessResult);
+    if ("solution" in lesson) return showTask(this, lesson, answer, guessResult);
 
     clearQuestion();
     if ("predictions" in lesson) {
@@ -141,7 +143,7 @@ export class Tutor {
       "Hint for this lesson",
       el("p", {}, lesson.hint),
       el("p", {}, chapterLink(lesson)),
-      "solution" in lesson && button("Show a solution", () => this.openSolution(lesson)),
+      "solution" in lesson && solutionButton(this, lesson),
     );
   }
 
@@ -176,33 +178,6 @@ export class Tutor {
     controls.push(chapterLink(lesson));
     if (lesson.lab) controls.push(labLink(lesson.lab));
     return controls;
-  }
-
-  // ---- Tasks ----
-
-  /**
-   * @param {Task} task
-   * @param {Answer} answer
-   * @param {boolean | null} guessResult
-   * @returns {boolean} Whether the task hides the question "Is a value chosen now?".
-   */
-  showTask(task, answer, guessResult) {
-    const missing = checkTask(task, answer, guessResult);
-    if (missing === null) {
-      this.showSuccess(task, [task.rule]);
-    } else {
-      showBanner([`${task.title}: ${task.goal}`], [el("small", {}, missing)]);
-    }
-
-    const hidesQuestion = !task.requiresGuess && this.neededControls !== null;
-    if (hidesQuestion) clearQuestion();
-    return hidesQuestion;
-  }
-
-  /** @param {Task} task */
-  async openSolution({ script, solution, title }) {
-    await this.page.openRun(script + solution, { at: 0, lesson: title });
-    this.page.showMessage("One possible solution is loaded. Step through it, or press Play.");
   }
 
   // ---- Quizzes ----
@@ -421,23 +396,6 @@ function findLesson(title) {
 }
 
 /**
- * Says what the student still has to do, or returns `null` if the task is complete.
- * @param {Task} task
- * @param {Answer} answer
- * @param {boolean | null} guessResult
- */
-function checkTask(task, answer, guessResult) {
-  if (answer.head !== task.script.trim()) {
-    return "This run doesn't start from the lesson's setup. Select the lesson again.";
-  }
-  if (task.requiresGuess) {
-    if (guessResult === null) return "Answer the question when you think that a value is chosen.";
-    if (!guessResult) return "Your answer was not right. Step forwards or back, then answer again.";
-  }
-  return task.checkGoal(answer);
-}
-
-/**
  * Whether the commands applied so far are exactly those of `script`.
  * @param {string} script
  * @param {Answer} answer
@@ -485,29 +443,6 @@ function progressNote({ questions }, index) {
  */
 function showPrompt(lesson, text, footer = []) {
   showBanner([`Lesson ${lessonNumber(lesson)}: ${text}`], footer);
-}
-
-/**
- * @param {string[]} lines Empty lines are skipped.
- * @param {Node[]} footer
- * @param {"right" | "wrong" | "safe" | ""} [result] Determines the banner's colour.
- */
-function showBanner(lines, footer, result = "") {
-  const shownLines = lines.filter((line) => line !== "");
-  const spans = shownLines.flatMap((line, index) => [index > 0 && " ", el("span", {}, line)]);
-
-  byId("lesson").dataset.result = result;
-  // Update the existing element, because a screen reader wouldn't announce a new one.
-  setText("goal", shownLines.join(" "), spans);
-  setChildren(byId("after"), footer);
-}
-
-/**
- * @param {string} text
- * @param {() => void} click
- */
-function button(text, click, className = "") {
-  return el("button", { type: "button", class: className, click, "data-key": text }, text);
 }
 
 /**
