@@ -3,7 +3,7 @@
 
 import { byId, inputById, onResize, prefersReducedMotion, selectById } from "./dom.js";
 import { renderMotion } from "./motion.js";
-import { timestampOf } from "./run.js";
+import { timestampOf } from "./script.js";
 import { renderTimeline, scrollTimeline } from "./timeline.js";
 import { violatedInvariants } from "./view.js";
 
@@ -15,6 +15,7 @@ import { violatedInvariants } from "./view.js";
  * @property {() => boolean} isBusy Whether the clock must wait because the student has opened a panel or a dialog.
  * @property {() => number} endTime The simulated time at which the current lesson stops the clock.
  * @property {() => void} onTimingChange
+ * @property {() => void} onCommandsApplied Called when the run shows the immediate effects of the student's commands.
  * @property {(position: number) => void} goTo
  */
 
@@ -35,9 +36,6 @@ export class Clock {
 
   /** @type {number | null} When the next command is due, if there is one. Zero forces a tick. */
   nextDue = 0;
-
-  /** @type {Timing | null} Changed settings that no command has recorded in the script yet. */
-  pendingTiming = null;
 
   /** @type {string[] | null} The student's commands for the next tick. */
   queuedCommands = null;
@@ -73,10 +71,12 @@ export class Clock {
     }
 
     byId("settings").addEventListener("input", () => {
-      this.pendingTiming = this.timing;
+      run.pendingTiming = this.timing;
       this.nextDue = 0;
       page.onTimingChange();
+      run.saveSoon();
     });
+    byId("settings").addEventListener("change", () => run.history.save());
     onResize("ring", () => this.paint());
   }
 
@@ -85,15 +85,11 @@ export class Clock {
     return { timeout: Number(inputById("timeout").value), delay: Number(inputById("delay").value) };
   }
 
-  /**
-   * Prepares for another run.
-   * @param {Timing | null} timing Settings to use instead of that run's own.
-   */
-  reset(timing) {
+  /** Prepares for another run. */
+  reset() {
     this.halt();
     this.now = 0;
     this.lastPosition = -1;
-    this.pendingTiming = timing;
   }
 
   /**
@@ -104,7 +100,7 @@ export class Clock {
   withTimestamp(command, time) {
     if (!this.isRunning && !this.run.isTimed) return command;
 
-    const timing = this.pendingTiming;
+    const timing = this.run.pendingTiming;
     const settings = timing ? `, timeout ${timing.timeout} ms, delay ${timing.delay} ms` : "";
     return `${command}  # at ${time ?? Math.floor(this.now)} ms${settings}`;
   }
@@ -116,6 +112,7 @@ export class Clock {
     this.nextDue = 0;
     this.realMsSinceUpdate = 0;
     this.scheduleFrame();
+    this.run.history.save();
   }
 
   /** Stops without redrawing, for callers that are about to show something else. */
@@ -185,9 +182,12 @@ export class Clock {
     const violationsBefore = countViolations(run.answer);
     const hasQueuedCommands = this.queuedCommands !== null;
 
+    // The student's commands get a tick of their own, so that its answer describes their effects.
+    const until = hasQueuedCommands ? null : Math.floor(this.now);
+
     this.isSendingCommands = hasQueuedCommands;
     const { due, problem } = await run
-      .tick(Math.floor(this.now), timing, this.replacementCommands())
+      .tick(until, timing, this.replacementCommands())
       .catch((error) => ({ due: null, problem: String(error.message) }));
     if (hasQueuedCommands) {
       this.queuedCommands = null;
@@ -200,8 +200,10 @@ export class Clock {
       return;
     }
 
+    if (hasQueuedCommands) this.page.onCommandsApplied();
+
     // If a slider moved during the request, `due` is out of date, and the next frame ticks again.
-    const hasTimingChanged = this.pendingTiming !== null && !isSameTiming(this.pendingTiming, timing);
+    const hasTimingChanged = run.pendingTiming !== null && !isSameTiming(run.pendingTiming, timing);
     if (!run.answer || hasTimingChanged) return;
 
     const { at, commands } = run.answer;
@@ -214,7 +216,7 @@ export class Clock {
    */
   replacementCommands() {
     if (this.queuedCommands !== null) return this.queuedCommands.map((command) => this.withTimestamp(command));
-    return this.pendingTiming !== null || !this.run.isTimed ? [] : null;
+    return this.run.pendingTiming !== null || !this.run.isTimed ? [] : null;
   }
 
   /**
@@ -231,8 +233,9 @@ export class Clock {
     this.now = keepsTime ? Math.max(commandTime, this.now) : commandTime;
     this.lastPosition = at;
 
-    if (time && this.pendingTiming && isSameTiming(this.pendingTiming, time.timing)) this.pendingTiming = null;
-    const timing = this.pendingTiming ?? time?.timing;
+    const { run } = this;
+    if (time && run.pendingTiming && isSameTiming(run.pendingTiming, time.timing)) run.pendingTiming = null;
+    const timing = run.pendingTiming ?? time?.timing;
     setSlider(inputById("timeout"), timing?.timeout);
     setSlider(inputById("delay"), timing?.delay);
 

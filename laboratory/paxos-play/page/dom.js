@@ -136,6 +136,11 @@ export function pluralise(count, noun) {
   return `${count} ${noun}${count === 1 ? "" : "s"}`;
 }
 
+/** @param {Element | null | undefined} element */
+export function isVisible(element) {
+  return Boolean(element?.getClientRects().length);
+}
+
 export function prefersReducedMotion() {
   return Boolean(window.matchMedia?.("(prefers-reduced-motion: reduce)").matches);
 }
@@ -180,7 +185,7 @@ function copyUserState(from, to) {
 
 /**
  * If the focus is inside `parent`, returns a function that restores it among the new children. If the focused element
- * is gone, the focus moves to the next list item, the surrounding panel or, failing those, the "Next step" button.
+ * is gone or hidden, the focus moves to the next list item, the surrounding panel or the "Next step" button.
  * @param {HTMLElement} parent
  * @returns {((newElements: Map<string, HTMLElement>) => void) | null}
  */
@@ -199,7 +204,7 @@ function saveFocus(parent) {
     const replacementOf = (element) => newElements.get(element?.getAttribute("data-key") ?? "");
 
     const summary = replacementOf(details)?.querySelector("summary");
-    const target = summary ?? candidates.map(replacementOf).find(Boolean) ?? byId("next");
+    const target = summary ?? candidates.map(replacementOf).find(isVisible) ?? byId("next");
     target.focus({ preventScroll });
   };
 }

@@ -1,6 +1,7 @@
-// Keyboard shortcuts for the toolbar. None of them is a letter, because voice control can type letters by accident.
+// Lets the student use the page with a keyboard. No shortcut is a letter, because voice control can type letters by
+// accident.
 
-import { byId } from "./dom.js";
+import { byId, isVisible } from "./dom.js";
 
 /** The ID of the button that each shortcut clicks. */
 const SHORTCUTS = new Map([
@@ -12,6 +13,9 @@ const SHORTCUTS = new Map([
 
 /** The elements that need the arrow keys themselves, for editing or scrolling. */
 const ARROW_KEY_USERS = "input, select, textarea, #paper, #slots";
+
+/** Where the focus goes when its element disappears, in order of preference. */
+const FOCUS_FALLBACKS = ["[data-unseen] #question [role=group]", "[data-timed] #run", "#next", "#lessons"];
 
 /** @param {HTMLDialogElement} dialog The shortcuts are off while this dialog is open. */
 export function setUpKeyboard(dialog) {
@@ -30,4 +34,20 @@ export function setUpKeyboard(dialog) {
   document.addEventListener("keyup", (event) => {
     if (event.key === "Tab") document.querySelector("main :focus")?.scrollIntoView({ block: "nearest" });
   });
+}
+
+/**
+ * Calls `redraw`. If that hides or removes the focused element, it moves the focus to the main control on display.
+ * Otherwise the browser would drop the focus, and the student would have to tab from the top of the page again.
+ * @param {() => void} redraw
+ */
+export function keepingFocus(redraw) {
+  const hadFocus = document.activeElement !== document.body;
+  redraw();
+
+  const focused = document.activeElement;
+  if (!hadFocus || (focused !== document.body && isVisible(focused))) return;
+
+  const fallback = FOCUS_FALLBACKS.map((selector) => document.querySelector(selector)).find(isVisible);
+  if (fallback instanceof HTMLElement) fallback.focus({ preventScroll: true });
 }

@@ -1,15 +1,13 @@
-// Defines what a lesson is, lists all the lessons, and remembers which ones the student has finished.
+// Defines what a lesson is, and lists all the lessons.
 //
 // There are three kinds. In a *task*, the student takes steps to reach a goal. In a *quiz*, the student picks what a
 // node should do and watches the result. In a *trial*, the student sets the clock and predicts what it will measure.
 
 import { BASIC_LESSONS } from "./basic-lessons.js";
 import { CLOCK_LESSONS } from "./clock-lessons.js";
-import { el, setChildren } from "./dom.js";
 import { LOG_LESSONS } from "./log-lessons.js";
 import { MEMBERSHIP_LESSON } from "./membership-lesson.js";
 import { PARTITION_LESSON } from "./partition-lesson.js";
-import { loadList, saveList } from "./storage.js";
 
 /** @import { TaskFields } from "./task.js" */
 /** @import { Answer, Time, Timing, View } from "./types.js" */
@@ -80,8 +78,6 @@ import { loadList, saveList } from "./storage.js";
  * @property {(time: Time, view: View) => number} correctPick The index of the pick that came true.
  */
 
-const STORAGE_KEY = "paxos-lessons";
-
 /**
  * The book and saved links refer to lessons by number, so keep this order.
  * @type {Lesson[]}
@@ -115,59 +111,4 @@ export function commandsOf(script) {
 export function scriptOf(quiz, { mutant, script = quiz.script, steps }) {
   const mutantLine = mutant ? `mutant ${mutant}\n` : "";
   return `${mutantLine}${script}${steps}\n`;
-}
-
-/** @param {Lesson} lesson */
-export function markFinished(lesson) {
-  const finished = new Set(loadList(STORAGE_KEY));
-  finished.add(storedName(lesson));
-  saveList(STORAGE_KEY, [...finished]);
-}
-
-/**
- * Lists the lessons by topic.
- * @param {HTMLDialogElement} dialog
- * @param {(lesson: Lesson) => void} onChoose
- */
-export function openLessonDialog(dialog, onChoose) {
-  const finished = loadList(STORAGE_KEY);
-
-  /** @param {Lesson} lesson */
-  const lessonItem = (lesson) => {
-    const { title, goal } = lesson;
-    const isFinished = finished.includes(storedName(lesson));
-    const accessibleName = isFinished ? `${title}, done` : title;
-
-    const button = el("button", { type: "button", "aria-label": accessibleName }, title, isFinished && " ✓");
-    button.addEventListener("click", () => {
-      dialog.close();
-      onChoose(lesson);
-    });
-    return el("li", { value: String(lessonNumber(lesson)) }, button, el("p", { class: "note" }, goal));
-  };
-
-  const topics = [...new Set(LESSONS.map(topicOf))];
-  const sections = topics.flatMap((topic) => {
-    const items = LESSONS.filter((lesson) => topicOf(lesson) === topic).map(lessonItem);
-    return [el("h3", {}, topic), el("ol", { class: "lessons" }, items)];
-  });
-
-  setChildren(
-    dialog,
-    el("h2", { id: "dialog-title" }, `Lessons: ${finished.length} of ${LESSONS.length} done`),
-    sections,
-    el("button", { type: "button", click: () => dialog.close() }, "Close"),
-  );
-  dialog.showModal();
-}
-
-/** @param {Lesson} lesson */
-function storedName(lesson) {
-  return lesson.storedAs ?? lesson.title;
-}
-
-/** @param {Lesson} lesson */
-function topicOf(lesson) {
-  if (lesson.topic) return lesson.topic;
-  return /^protocol (basic|fast)/.test(lesson.script) ? "Single-decree Paxos" : "Replicated logs";
 }

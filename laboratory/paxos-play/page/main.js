@@ -10,12 +10,17 @@ import { Cluster } from "./cluster.js";
 import { renderDiagram } from "./diagram.js";
 import { byId, el, inputById, selectById, setChildren, setEnabled, setText, textOf } from "./dom.js";
 import { askWhetherChosen, clearQuestion, renderExplanation } from "./guide.js";
+import { currentEntryState } from "./history.js";
 import { costPanel, invariantsPanel } from "./invariants.js";
-import { setUpKeyboard } from "./keyboard.js";
-import { LESSONS, lessonForHash, openLessonDialog } from "./lessons.js";
+import { keepingFocus, setUpKeyboard } from "./keyboard.js";
+import { openLessonDialog } from "./lesson-menu.js";
+import { LESSONS, lessonForHash } from "./lessons.js";
+import { ignoreDoubleClicks } from "./mouse.js";
 import { openNewRunDialog } from "./new-run.js";
 import { setUpPanelMenu } from "./panels.js";
 import { PRESETS, PRESET_TITLE } from "./presets.js";
+import { NO_PICKS } from "./progress.js";
+import { describeRefusal } from "./refusal.js";
 import { Run } from "./run.js";
 import { openSearchDialog } from "./search.js";
 import { setUpSharing } from "./sharing.js";
@@ -23,8 +28,10 @@ import { Splitter } from "./splitter.js";
 import { Tutor } from "./tutor.js";
 import { isLeader } from "./view.js";
 
+/** @import { LinkedRun } from "./address.js" */
+/** @import { Progress } from "./progress.js" */
 /** @import { OpenOptions } from "./run.js" */
-/** @import { Answer, Catalogue, Timing, View } from "./types.js" */
+/** @import { Answer, Catalogue, View } from "./types.js" */
 
 /** The space that the browser leaves below the sticky toolbar when it scrolls to a control, in pixels. */
 const TOOLBAR_CLEARANCE = 6;
@@ -33,7 +40,8 @@ const dialog = /** @type {HTMLDialogElement} */ (byId("dialog"));
 const positionSlider = inputById("position");
 const presetMenu = selectById("clusters");
 
-const run = new Run(render, showMessage);
+/** @type {Run} */
+const run = new Run({ onAnswer: render, onProblem: showMessage, isClockRunning: () => clock.isRunning });
 const splitter = new Splitter(executeWithClock);
 
 /** @type {Clock} */
@@ -41,11 +49,12 @@ const clock = new Clock(run, {
   isBusy: () => cluster.context.selected !== null || dialog.open,
   endTime: () => tutor.endTime(run.lesson, run.answer),
   onTimingChange: rerender,
+  onCommandsApplied: showRefusal,
   goTo,
 });
 
 /** @type {Tutor} */
-const tutor = new Tutor({ openRun, togglePlayback, showMessage, clock });
+const tutor = new Tutor({ openRun, togglePlayback, showMessage, clock, run });
 
 /** @type {Cluster} */
 const cluster = new Cluster(
@@ -85,7 +94,9 @@ setUpInputs();
 setUpPanelMenu(rerender);
 setUpSharing(run, dialog, { openRun, showMessage });
 setUpKeyboard(dialog);
-addEventListener("hashchange", followHash);
+ignoreDoubleClicks();
+// Two history entries can have the same URL, such as the starts of two lessons, so "hashchange" would miss some moves.
+addEventListener("popstate", followHistory);
 await openInitialRun();
 
 // ---- Setup ----
@@ -101,11 +112,7 @@ function setUpButtons() {
     finish: finishRun,
     run: toggleClock,
     crash: () => executeWithClock([faultCommands.crash]),
-    restart: () => {
-      // Move the focus first, because the "Restart" button is about to disappear.
-      byId("run").focus();
-      executeWithClock([faultCommands.restart]);
-    },
+    restart: () => executeWithClock([faultCommands.restart]),
     first: () => tutor.startLesson(LESSONS[0]),
     lessons: () => openLessonDialog(dialog, (lesson) => tutor.startLesson(lesson)),
     living: () => openPreset(PRESETS[0].script),
@@ -135,22 +142,20 @@ function setUpInputs() {
 async function openInitialRun() {
   const lesson = linkedLesson();
   const linkedRun = parseHash(location.hash);
-  const savedTitle = history.state?.lesson ?? null;
+  const saved = currentEntryState();
 
   if (lesson) {
     await tutor.startLesson(lesson, { isLink: true });
   } else if (linkedRun) {
-    await run.openLink(linkedRun, savedTitle);
+    await openLinkedRun(linkedRun);
+    if (saved.isRunning && run.answer) clock.start();
   } else if (catalogue.script === "") {
     await openPreset(PRESETS[0].script, { isLink: true });
   } else {
     const isFirstLesson = !isLabMode && catalogue.script === LESSONS[0].script;
-    const title = savedTitle ?? (isFirstLesson ? LESSONS[0].title : null);
+    const title = saved.lesson ?? (isFirstLesson ? LESSONS[0].title : null);
     await run.open(catalogue.script, { lesson: title, isLink: true });
   }
-
-  // A preset keeps running after a reload.
-  if (run.lesson === PRESET_TITLE) clock.start();
 
   // If a link is too damaged to open, show its error above an empty run.
   if (!run.answer) {
@@ -160,18 +165,28 @@ async function openInitialRun() {
   }
 }
 
-function followHash() {
+function followHistory() {
   const lesson = linkedLesson();
   const linkedRun = parseHash(location.hash);
 
   if (lesson) {
     void tutor.startLesson(lesson, { isLink: true });
   } else if (linkedRun) {
-    leaveRun(null);
-    void run.openLink(linkedRun, history.state?.lesson ?? null);
+    void openLinkedRun(linkedRun);
   } else {
     clock.pause();
   }
+}
+
+/**
+ * Opens the run in the URL, together with the state that its history entry has stored.
+ * @param {LinkedRun} linkedRun
+ */
+function openLinkedRun(linkedRun) {
+  const saved = currentEntryState();
+  leaveRun();
+  tutor.prepareControls(saved.lesson);
+  return run.openLink(linkedRun, saved);
 }
 
 function linkedLesson() {
@@ -183,24 +198,23 @@ function linkedLesson() {
  * @param {OpenOptions} [options]
  */
 async function openPreset(script, options) {
-  await openRun(script, { ...options, at: null, lesson: PRESET_TITLE });
-  if (run.lesson === PRESET_TITLE) clock.start();
+  const isOpened = await openRun(script, { ...options, at: null, lesson: PRESET_TITLE });
+  if (isOpened && run.pendingRequests === 0) clock.start();
 }
 
 /**
+ * Returns whether the run has opened.
  * @param {string} script
  * @param {OpenOptions} [options]
  */
 function openRun(script, options) {
-  leaveRun(options?.timing ?? null);
+  leaveRun();
   return run.open(script, options);
 }
 
-/** @param {Timing | null} nextTiming The clock's settings for the next run. */
-function leaveRun(nextTiming) {
+function leaveRun() {
   stopPlayback();
-  clock.reset(nextTiming);
-  tutor.clearPicks();
+  clock.reset();
   cluster.select(null);
   scrollTo({ top: 0 });
 }
@@ -212,12 +226,12 @@ function leaveRun(nextTiming) {
  * @param {string} command
  */
 function execute(command) {
-  tutor.clearPicks();
   if (clock.isRunning) {
+    run.updateProgress(NO_PICKS);
     executeWithClock([command]);
   } else {
     stopPlayback();
-    appendCommand(command);
+    void appendCommand(command, null, NO_PICKS).then((isApplied) => isApplied && run.isTimed && showRefusal());
   }
 }
 
@@ -232,11 +246,17 @@ function executeWithClock(commands) {
 
 /**
  * @param {string} command
- * @param {number | null} [time] When the clock has scheduled the command.
+ * @param {number | null} time When the clock has scheduled the command.
+ * @param {Partial<Progress>} [progressChanges]
  */
-function appendCommand(command, time) {
+function appendCommand(command, time, progressChanges) {
   const deliversHeartbeats = inputById("quiet").checked && !run.isTimed;
-  void run.append(clock.withTimestamp(command, time), deliversHeartbeats);
+  return run.append(clock.withTimestamp(command, time), deliversHeartbeats, progressChanges);
+}
+
+/** Tells the student if their last command led nowhere, and otherwise removes any message about an earlier one. */
+function showRefusal() {
+  if (run.answer) showMessage(describeRefusal(run.answer));
 }
 
 /** @param {number} position */
@@ -253,7 +273,7 @@ function stepForward() {
   if (!guide.next) {
     stopPlayback();
   } else if (run.isAtEnd) {
-    appendCommand(guide.next.command, guide.next.at);
+    void appendCommand(guide.next.command, guide.next.at);
   } else {
     void run.goTo(at + 1);
   }
@@ -327,6 +347,11 @@ function stopPlayback() {
 
 /** @param {Answer} answer */
 function render(answer) {
+  keepingFocus(() => renderPage(answer));
+}
+
+/** @param {Answer} answer */
+function renderPage(answer) {
   const { view } = answer;
   const isTimed = clock.isRunning || run.isTimed;
   // A tick that was in progress when the clock paused still returns only a partial answer.
@@ -460,7 +485,7 @@ function renderInvariants(answer) {
   const { view } = answer;
   const search = () => {
     stopPlayback();
-    void openSearchDialog(dialog, answer, (script) => openRun(script).then(togglePlayback));
+    void openSearchDialog(dialog, answer, (script) => openRun(script).then((isOpened) => isOpened && togglePlayback()));
   };
 
   // The searches for the labs' log belong to the grader, which isn't part of the page.
@@ -496,7 +521,7 @@ function isAwaitingGuess(view) {
  * @param {View} view
  */
 function revealedHeight(view) {
-  if (!isAwaitingGuess(view) || tutor.currentPick !== null) return Infinity;
+  if (!isAwaitingGuess(view) || run.progress.pick !== null) return Infinity;
   // In a lesson, working out what is chosen is part of the task.
   if (run.lesson !== null) return 0;
 

@@ -11,6 +11,8 @@ const SERVER_UNREACHABLE =
 /** A cancelled request fails with an empty message, because there is nothing to tell the student. */
 const CANCELLED = "";
 
+const RECONNECT_INTERVAL_MS = 1000;
+
 /** The compressed and encoded WebAssembly, or `null` if a server runs the program. */
 const embeddedWasm = document.getElementById("program")?.textContent?.trim() ?? null;
 
@@ -26,6 +28,17 @@ export class Program {
 
   /** @type {Promise<unknown>} Resolves when the last queued request is done. */
   queue = Promise.resolve();
+
+  /** Whether the last request reached the program. */
+  isReachable = true;
+
+  /** @type {number | undefined} */
+  reconnectTimer;
+
+  /** @param {() => void} [onReconnect] If given, it is called when a server that was unreachable is back. */
+  constructor(onReconnect) {
+    this.onReconnect = onReconnect;
+  }
 
   /**
    * Queues a request and returns the parsed response. If it fails, the error's message is meant for the student.
@@ -53,10 +66,30 @@ export class Program {
     const controller = new AbortController();
     this.cancel = () => controller.abort();
 
-    const response = await fetch("ask", { method: "POST", body, signal: controller.signal }).catch(() => {
-      throw new Error(controller.signal.aborted ? CANCELLED : SERVER_UNREACHABLE);
-    });
-    return { ok: response.ok, text: response.status === 500 ? ASSERTION_FAILED : await response.text() };
+    try {
+      const response = await fetch("ask", { method: "POST", body, signal: controller.signal });
+      const text = response.status === 500 ? ASSERTION_FAILED : await response.text();
+      this.isReachable = true;
+      return { ok: response.ok, text };
+    } catch {
+      if (controller.signal.aborted) throw new Error(CANCELLED);
+
+      this.isReachable = false;
+      this.scheduleReconnect();
+      throw new Error(SERVER_UNREACHABLE);
+    }
+  }
+
+  /**
+   * Tries the server again after a while. If that request fails too, it schedules the next attempt.
+   * @private
+   */
+  scheduleReconnect() {
+    if (!this.onReconnect) return;
+
+    const reconnect = () => this.request("start").then(this.onReconnect, () => {});
+    clearTimeout(this.reconnectTimer);
+    this.reconnectTimer = window.setTimeout(reconnect, RECONNECT_INTERVAL_MS);
   }
 
   /**

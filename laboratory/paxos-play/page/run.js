@@ -1,25 +1,46 @@
 // The current run, which consists of a script and a position in it. Every change is a request to the program, whose
-// answer the page then draws. The URL always describes the run on display, except while the clock is running.
+// answer the page then draws. If a request fails, nothing changes. The browser's current history entry describes the
+// run on display, although it can lag behind the commands that a running clock adds.
 
 import { POSSIBLY_TRUNCATED, TRUNCATED, formatHash } from "./address.js";
+import { HistoryWriter } from "./history.js";
 import { Program } from "./program.js";
+import { NO_PROGRESS } from "./progress.js";
+import { formatScript, formatTimingNote, parseTimingNote, timestampOf } from "./script.js";
 
 /** @import { LinkedRun } from "./address.js" */
+/** @import { EntryState } from "./history.js" */
+/** @import { Progress } from "./progress.js" */
 /** @import { Answer, TickResult, Timing } from "./types.js" */
 
 /**
  * @typedef {object} OpenOptions
- * @property {number | null} [at] The position to show, or `null` for the end. Defaults to the start.
+ * @property {number | null} [at] The position to show, or `null` for the end. Defaults to the start, unless the script
+ *   ends with a note about changed settings, which apply at a position of their own.
  * @property {string | null} [lesson] The title of the lesson that the run belongs to.
+ * @property {Partial<Progress>} [progress] The student's answers in that lesson.
+ * @property {string[]} [held] The messages to hold back.
  * @property {boolean} [isLink] Whether the browser has navigated to the run, and so has added a history entry itself.
  * @property {Timing} [timing] The settings for the clock.
  */
 
+/**
+ * @typedef {object} RunCallbacks
+ * @property {(answer: Answer) => void} onAnswer
+ * @property {(problem: string) => void} onProblem
+ * @property {() => boolean} isClockRunning
+ */
+
 const MAX_REPLAYED_PER_TICK = 100;
-const HISTORY_RETRY_DELAY_MS = 1000;
+
+// Browsers keep every URL in their list of visited pages, so a long run is saved less often than a short one. This
+// loses nothing, because the clock adds the same commands again after a reload.
+const MIN_SAVE_DELAY_MS = 500;
+const SAVE_DELAY_PER_COMMAND_MS = 3;
 
 export class Run {
-  program = new Program();
+  program = new Program(() => this.catchUp());
+  history = new HistoryWriter(() => this.describeEntry());
 
   /** @type {Answer | null} The program's latest answer. */
   answer = null;
@@ -27,37 +48,45 @@ export class Run {
   /** @type {string | null} The title of the lesson that this run belongs to. */
   lesson = null;
 
+  /** The student's answers in that lesson. */
+  progress = NO_PROGRESS;
+
+  /** @type {Timing | null} Changed clock settings that no command has recorded in the script yet. */
+  pendingTiming = null;
+
   /** @type {Set<string>} The `holdKey` of each message that the student is holding back. */
   heldMessages = new Set();
 
   /** The problem with the last request, or an empty string. */
   problem = "";
 
-  /** Requests run one after another, so that a slow answer never replaces a newer one. */
+  /** @type {Promise<unknown>} Requests run one after another, so that a slow answer never replaces a newer one. */
   queue = Promise.resolve();
   pendingRequests = 0;
 
   /** Counts the calls to `goTo`, so that it can skip all but the latest. */
   seekCount = 0;
 
-  /** @type {number | undefined} */
-  historyRetryTimer;
+  /**
+   * The run that the browser has navigated to, until it has opened.
+   * @type {{ script: string, options: OpenOptions } | null}
+   */
+  destination = null;
 
   /** Lets the program keep the runs in different browser windows apart. */
   windowId = Math.floor(Math.random() * 2 ** 32);
 
-  /**
-   * @param {(answer: Answer) => void} onAnswer
-   * @param {(problem: string) => void} onProblem
-   */
-  constructor(onAnswer, onProblem) {
-    this.onAnswer = onAnswer;
-    this.onProblem = onProblem;
+  /** @param {RunCallbacks} page */
+  constructor(page) {
+    this.page = page;
   }
 
   /** The whole script, including the commands after the current position. */
   get script() {
-    return this.answer ? formatScript(this.answer) : "";
+    if (!this.answer) return "";
+
+    const timingNote = this.pendingTiming ? formatTimingNote(this.pendingTiming, this.answer.at) : "";
+    return formatScript(this.answer) + timingNote;
   }
 
   /** The URL fragment that opens this run at its current position. */
@@ -78,29 +107,41 @@ export class Run {
   }
 
   /**
-   * Replaces this run with another.
+   * Replaces this run with another, and returns whether that succeeded.
    * @param {string} script
    * @param {OpenOptions} [options]
    */
-  open(script, { at = 0, lesson = null, isLink = false } = {}) {
-    const buildRequest = () => {
-      if (!isLink) this.pushHistory();
+  open(script, options = {}) {
+    const note = parseTimingNote(script);
+    const { at = note?.position ?? 0, timing = note?.timing, lesson = null, progress, held = [], isLink } = options;
+    const destination = { script, options };
+    if (isLink) this.destination = destination;
+
+    const onSuccess = () => {
+      if (!isLink) this.history.push();
+
+      this.lesson = lesson;
+      this.progress = { ...NO_PROGRESS, ...progress };
+      this.pendingTiming = timing ?? null;
       this.heldMessages.clear();
-      return { show: this.requestBody(script, at) };
+      for (const key of held) this.heldMessages.add(key);
     };
-    return this.send(buildRequest, { lesson });
+    const onEnd = () => {
+      // If the server is down, `catchUp` tries again later.
+      if (this.destination === destination && this.program.isReachable) this.destination = null;
+    };
+    return this.send(() => ({ show: { ...this.requestBody(script, at), held } }), { onSuccess, onEnd });
   }
 
   /**
    * Opens as much of a linked run as possible, and warns if the link is incomplete.
    * @param {LinkedRun} link
-   * @param {string | null} lesson
+   * @param {EntryState} state
    */
-  async openLink({ script, at, damage }, lesson) {
-    const previousAnswer = this.answer;
-    await this.open(script, { at, lesson, isLink: true });
+  async openLink({ script, at, damage }, { lesson, progress, held }) {
+    const isOpened = await this.open(script, { at, lesson, progress, held, isLink: true });
 
-    const opened = this.answer === previousAnswer ? null : this.answer;
+    const opened = isOpened ? this.answer : null;
     const isMissingCommands = opened !== null && opened.commands.length < at;
     if (damage === TRUNCATED && !opened) {
       this.report(`${damage} What is left of the link is too short to open.`);
@@ -113,16 +154,33 @@ export class Run {
    * Adds a command at the current position. Any later commands are dropped, but remain in the browser's history.
    * @param {string} command
    * @param {boolean} deliversHeartbeats Whether heartbeats and their replies then arrive automatically.
+   * @param {Partial<Progress>} [progressChanges] How the command affects the lesson.
+   * @returns {Promise<boolean>} Whether the command was applied.
    */
-  append(command, deliversHeartbeats) {
+  append(command, deliversHeartbeats, progressChanges) {
     const buildRequest = () => {
       if (!this.answer) return null;
-      if (!this.isAtEnd) this.pushHistory();
 
       const body = this.requestBody(`${formatScript(this.answer, this.answer.at)}${command}\n`, null);
       return deliversHeartbeats ? { quiet: body } : { show: body };
     };
-    return this.send(buildRequest, { discardOnProblem: true });
+    const onSuccess = () => {
+      if (!this.isAtEnd) this.history.push();
+      this.progress = { ...this.progress, ...progressChanges };
+    };
+    return this.send(buildRequest, { discardOnProblem: true, onSuccess });
+  }
+
+  /** @param {Partial<Progress>} changes */
+  updateProgress(changes) {
+    this.progress = { ...this.progress, ...changes };
+    this.history.save();
+  }
+
+  /** Saves the run after a delay. This is for changes that come in quick succession. */
+  saveSoon() {
+    const commandCount = this.answer?.commands.length ?? 0;
+    this.history.saveWithin(Math.max(MIN_SAVE_DELAY_MS, SAVE_DELAY_PER_COMMAND_MS * commandCount));
   }
 
   /** Goes to the end of the script. If already there, completes all pending work except for the held messages. */
@@ -170,8 +228,8 @@ export class Run {
 
   /**
    * Advances to the time `until`, first with the script's remaining commands and then with those that the clock
-   * schedules. To keep long runs fast, it fetches only a partial answer and doesn't update the URL.
-   * @param {number} until
+   * schedules. To keep long runs fast, it fetches only a partial answer.
+   * @param {number | null} until `null` applies only the replacement.
    * @param {Timing} timing
    * @param {string[] | null} replacement Commands that replace the rest of the script.
    */
@@ -191,20 +249,20 @@ export class Run {
 
   /**
    * @private
-   * @param {number} until
+   * @param {number | null} until
    * @param {Timing} timing
    * @param {string[] | null} replacement
    */
   async applyTick(until, timing, replacement) {
     const previous = /** @type {Answer} */ (this.answer);
-    if (replacement && !this.isAtEnd) this.pushHistory();
 
     // The clock may schedule its own commands only once the recorded ones have run out.
     const remaining = replacement ?? previous.commands.slice(previous.at);
-    const recorded = commandsDueBy(until, remaining);
+    const recorded = commandsDueBy(until ?? Infinity, remaining);
     const isExhausted = recorded.length === remaining.length;
     const tick = { at: previous.at, recorded, until: isExhausted ? until : null, timing, held: [...this.heldMessages] };
     const result = await this.requestTick(tick);
+    if (replacement && !this.isAtEnd) this.history.push();
 
     const keptCount = replacement ? previous.at : previous.commands.length;
     const appliedReplacement = replacement?.slice(0, result.at - previous.at) ?? [];
@@ -218,7 +276,12 @@ export class Run {
       isPartial: true,
     };
 
-    this.onAnswer(this.answer);
+    this.page.onAnswer(this.answer);
+    if (appliedReplacement.length > 0) {
+      this.history.save();
+    } else {
+      this.saveSoon();
+    }
     return result;
   }
 
@@ -246,34 +309,52 @@ export class Run {
    *   answers. It returns `null` to skip the request.
    * @param {object} [options]
    * @param {boolean} [options.discardOnProblem] Leaves the run unchanged if a command is impossible.
-   * @param {string | null} [options.lesson] The lesson to switch to.
    * @param {string | null} [options.problem] A message to show if the answer has none of its own.
+   * @param {() => void} [options.onSuccess] Called just before the answer replaces the previous one.
+   * @param {() => void} [options.onEnd] Called after a success or a failure.
+   * @returns {Promise<boolean>} Whether the page now shows the answer.
    */
-  send(buildRequest, { discardOnProblem = false, lesson, problem } = {}) {
+  send(buildRequest, { discardOnProblem = false, problem, onSuccess, onEnd } = {}) {
     const exchange = async () => {
       const request = buildRequest();
-      if (request === null) return;
+      if (request === null) return false;
 
       /** @type {Answer} */
       const answer = await this.program.request(request);
       if (discardOnProblem && answer.problem !== null) throw new Error(answer.problem);
 
+      onSuccess?.();
       this.answer = answer;
-      if (lesson !== undefined) this.lesson = lesson;
       this.report(answer.problem ?? problem ?? "");
-      this.onAnswer(answer);
+      this.page.onAnswer(answer);
+      return true;
     };
 
     this.pendingRequests += 1;
-    this.queue = this.queue
+    const result = this.queue
       .then(exchange)
-      .catch((error) => this.report(error instanceof Error ? error.message : String(error)))
+      .catch((error) => {
+        this.report(error instanceof Error ? error.message : String(error));
+        return false;
+      })
       .finally(() => {
         this.pendingRequests -= 1;
+        onEnd?.();
         // Do this after an error too, because the student may have typed an invalid URL.
-        if (this.pendingRequests === 0) this.updateUrl();
+        if (this.pendingRequests === 0) this.history.save();
       });
-    return this.queue;
+
+    this.queue = result;
+    return result;
+  }
+
+  /**
+   * Brings the page up to date once the server is back, which also removes the message that it is unreachable.
+   * @private
+   */
+  catchUp() {
+    const { destination } = this;
+    void (destination ? this.open(destination.script, destination.options) : this.refresh());
   }
 
   /**
@@ -301,46 +382,19 @@ export class Run {
    */
   report(problem) {
     this.problem = problem;
-    this.onProblem(problem);
+    this.page.onProblem(problem);
   }
 
   /**
-   * Stores the run and its lesson in the current history entry.
+   * Returns the history entry for the run on display, or `null` if the current entry belongs to another run.
    * @private
    */
-  updateUrl() {
-    clearTimeout(this.historyRetryTimer);
-    if (!this.answer) return;
+  describeEntry() {
+    if (!this.answer || this.destination) return null;
 
-    try {
-      history.replaceState({ lesson: this.lesson }, "", this.hash);
-    } catch {
-      // Some browsers allow only 100 changes within a few seconds.
-      this.historyRetryTimer = window.setTimeout(() => this.updateUrl(), HISTORY_RETRY_DELAY_MS);
-    }
+    const { hash, lesson, progress } = this;
+    return { hash, state: { lesson, progress, held: [...this.heldMessages], isRunning: this.page.isClockRunning() } };
   }
-
-  /**
-   * Adds a history entry, so that the browser's Back button returns to the run as it is now.
-   * @private
-   */
-  pushHistory() {
-    this.updateUrl();
-    try {
-      history.pushState(history.state, "", location.href);
-    } catch {
-      // If the browser rejects the entry, its Back button returns to an earlier run instead.
-    }
-  }
-}
-
-/**
- * Returns the time in a command's trailing comment, or `null` if it has none. See `timestamp.rs` in `paxos-board`.
- * @param {string} command
- */
-export function timestampOf(command) {
-  const match = / {2}# at (\d{1,9}) ms(,|$)/.exec(command);
-  return match ? Number(match[1]) : null;
 }
 
 /**
@@ -352,18 +406,4 @@ function commandsDueBy(time, commands) {
   const batch = commands.slice(0, MAX_REPLAYED_PER_TICK);
   const firstLater = batch.findIndex((command) => (timestampOf(command) ?? 0) > time);
   return firstLater < 0 ? batch : batch.slice(0, firstLater);
-}
-
-/**
- * Writes out a script with its comments.
- * @param {Answer} answer
- * @param {number} [commandCount] How many of its commands to include.
- */
-function formatScript({ head, commands, comments }, commandCount = commands.length) {
-  const lines = [head, ""];
-  for (const [index, command] of commands.slice(0, commandCount).entries()) {
-    if (comments[index]) lines.push(`# ${comments[index]}`);
-    lines.push(command);
-  }
-  return `${lines.join("\n")}\n`;
 }

@@ -42,11 +42,28 @@ export function setUpSharing(run, dialog, { openRun, showMessage }) {
   });
 
   setUpFilePicker(openRun);
+  setUpClosing(byId("share"));
+}
+
+/** @param {HTMLElement} menu */
+function setUpClosing(menu) {
+  const summary = /** @type {HTMLElement} */ (menu.firstElementChild);
+  const close = () => {
+    if (menu.contains(document.activeElement)) summary.focus();
+    menu.removeAttribute("open");
+  };
 
   // Any click closes the menu, except on its summary, which toggles it anyway.
-  const menu = byId("share");
   document.addEventListener("click", (event) => {
-    if (event.target !== menu.firstElementChild) menu.removeAttribute("open");
+    if (!summary.contains(/** @type {Node} */ (event.target))) close();
+  });
+
+  document.addEventListener("keydown", (event) => {
+    if (event.key !== "Escape" || !menu.hasAttribute("open")) return;
+
+    // Leave a node's controls open until the next Escape.
+    event.stopPropagation();
+    close();
   });
 }
 

@@ -1,5 +1,5 @@
 // Shows the history of a timed run: a strip that marks outages and elections, the status of the service, and a list of
-// the latest events, called *moments*.
+// events, called *moments*.
 
 import { byId, el, setChildren, setText } from "./dom.js";
 import { allInvariantsHold } from "./view.js";
@@ -8,7 +8,6 @@ import { allInvariantsHold } from "./view.js";
 
 /** The simulated time that fits on the strip. */
 const STRIP_DURATION_MS = 1500;
-const MAX_LISTED_MOMENTS = 8;
 
 /** Symbols that distinguish the kinds of moment without relying on colour. */
 const SYMBOLS = new Map([
@@ -73,19 +72,36 @@ export function scrollTimeline(now) {
 }
 
 /**
- * Lists the latest moments, newest first, except for the one that the status line already shows.
+ * Lists the moments, newest first, except for the one that the status line already shows.
  * @param {Moment[]} moments
  * @param {string} status
  * @param {(position: number) => void} goTo
  */
 function renderMoments(moments, status, goTo) {
   const statusMoment = moments.findLast((moment) => moment.text === status);
-  const listed = moments.filter((moment) => moment !== statusMoment).slice(-MAX_LISTED_MOMENTS);
+  const listed = moments.filter((moment) => moment !== statusMoment);
   const items = listed.map((moment) => momentItem(moment, goTo));
-  setChildren(byId("moments"), items.reverse());
+  replaceKeepingPlace(byId("moments"), items.reverse());
 
   // A screen reader announces only the status and the newest moment.
   setText("newest", listed.at(-1)?.text ?? "");
+}
+
+/**
+ * Replaces the items of a list. If the student has scrolled down, the items that they are reading stay in place.
+ * @param {HTMLElement} list
+ * @param {HTMLElement[]} items
+ */
+function replaceKeepingPlace(list, items) {
+  const buttons = () => [...list.querySelectorAll("button")];
+  const { scrollTop } = list;
+  const anchor = scrollTop > 0 ? buttons().find((button) => button.offsetTop >= scrollTop) : undefined;
+  const anchorTop = anchor?.offsetTop ?? 0;
+
+  setChildren(list, items);
+
+  const newAnchor = anchor && buttons().find((button) => button.dataset.key === anchor.dataset.key);
+  if (newAnchor) list.scrollTop = scrollTop + newAnchor.offsetTop - anchorTop;
 }
 
 /**

@@ -5,46 +5,39 @@ import { button, showBanner } from "./banner.js";
 import { collapsible } from "./controls.js";
 import { byId, el, inputById, selectById, setChildren, setEnabled } from "./dom.js";
 import { askQuestion, clearQuestion } from "./guide.js";
-import { LESSONS, commandsOf, lessonNumber, markFinished, scriptOf } from "./lessons.js";
+import { markFinished } from "./lesson-menu.js";
+import { LESSONS, commandsOf, lessonNumber, scriptOf } from "./lessons.js";
 import { isInBook } from "./program.js";
 import { showTask, solutionButton } from "./task.js";
 
 /** @import { Clock } from "./clock.js" */
 /** @import { Branch, Lesson, Quiz, Trial } from "./lessons.js" */
-/** @import { OpenOptions } from "./run.js" */
+/** @import { QuizPick, TrialVerdict } from "./progress.js" */
+/** @import { OpenOptions, Run } from "./run.js" */
 /** @import { Answer, Time, View } from "./types.js" */
-
-/** @typedef {{ label: string, branch: Branch, outcome?: string }} QuizPick */
-/** @typedef {{ isCorrect: boolean, grading: string, outcome: string, advice: string | null }} TrialVerdict */
 
 /**
  * The parts of the page that the tutor controls.
  * @typedef {object} TutorPage
- * @property {(script: string, options: OpenOptions) => Promise<void>} openRun
+ * @property {(script: string, options: OpenOptions) => Promise<boolean>} openRun Returns whether the run has opened.
  * @property {() => void} togglePlayback
  * @property {(message: string) => void} showMessage
  * @property {Clock} clock
+ * @property {Run} run
  */
 
 export class Tutor {
   /** @type {string[] | null} The words in the lesson's `needs`, or `null` if the page shows all its controls. */
   neededControls = null;
 
-  /** @type {Map<Lesson, number>} How many questions of each quiz the student has answered correctly. */
-  correctCounts = new Map();
-
-  /** @type {QuizPick | null} The pick whose branch is on display. */
-  currentPick = null;
-
-  /** @type {number[]} The index of the student's pick for each prediction made in the current trial. */
-  predictedPicks = [];
-
-  /** @type {TrialVerdict | null} Set once the current trial has ended. */
-  verdict = null;
-
   /** @param {TutorPage} page */
   constructor(page) {
     this.page = page;
+  }
+
+  /** The student's answers so far. They belong to the run, so they change only if the next run does open. */
+  get progress() {
+    return this.page.run.progress;
   }
 
   /** Whether a question is open, so that anything that would give away its answer is hidden. */
@@ -61,34 +54,39 @@ export class Tutor {
     return needed === null || command.split(" ").some((word) => needed.includes(word));
   }
 
-  /** Forgets the picks and predictions when the student leaves the run that they were about. */
-  clearPicks() {
-    this.currentPick = null;
-    this.predictedPicks = [];
-    this.verdict = null;
-  }
-
   /**
    * Starts a lesson from its first question.
    * @param {Lesson} lesson
    * @param {OpenOptions} [options]
    */
   startLesson(lesson, options) {
-    this.correctCounts.delete(lesson);
-    if ("questions" in lesson) inputById("quiet").checked = !lesson.isAboutHeartbeats;
-    if ("predictions" in lesson) selectById("speed").value = lesson.speed;
-
-    return this.openScene(lesson, options);
+    this.prepareControls(lesson.title);
+    return this.openScene(lesson, 0, options);
   }
 
   /**
-   * Opens the run that leads up to the lesson's current question.
+   * Sets the controls that the lesson with this title relies on, if there is such a lesson.
+   * @param {string | null | undefined} title
+   */
+  prepareControls(title) {
+    const lesson = findLesson(title);
+    if (!lesson) return;
+
+    if ("questions" in lesson) inputById("quiet").checked = !lesson.isAboutHeartbeats;
+    if ("predictions" in lesson) selectById("speed").value = lesson.speed;
+  }
+
+  /**
+   * Opens the run that leads up to one of the lesson's questions.
    * @param {Lesson} lesson
+   * @param {number} index The question's index in a quiz, or else 0.
    * @param {OpenOptions} [options]
    */
-  async openScene(lesson, options) {
-    const script = "questions" in lesson ? this.sceneScript(lesson) : lesson.script;
-    await this.page.openRun(script, { ...options, at: commandsOf(script).length, lesson: lesson.title });
+  async openScene(lesson, index, options) {
+    const script = "questions" in lesson ? sceneScript(lesson, index) : lesson.script;
+    const at = commandsOf(script).length;
+
+    await this.page.openRun(script, { ...options, at, lesson: lesson.title, progress: { correctCount: index } });
     if (this.isAwaitingPick) focusQuestion();
   }
 
@@ -110,8 +108,8 @@ export class Tutor {
     clearQuestion();
     if ("predictions" in lesson) {
       this.showTrial(lesson, answer);
-    } else if (this.currentPick) {
-      this.showPickResult(lesson, answer, this.currentPick);
+    } else if (this.progress.pick) {
+      this.showPickResult(lesson, answer, this.progress.pick);
     } else {
       this.showQuizQuestion(lesson, answer);
     }
@@ -122,7 +120,7 @@ export class Tutor {
   updateControls(lesson) {
     byId("lesson").hidden = !lesson;
     byId("everything").hidden = !lesson;
-    byId("settings").toggleAttribute("disabled", this.predictedPicks.length > 0);
+    byId("settings").toggleAttribute("disabled", this.progress.predictedPicks.length > 0);
 
     // The style sheet reads these attributes to decide what to hide.
     const { dataset } = document.body;
@@ -153,7 +151,10 @@ export class Tutor {
    * @param {Node[]} [extraButtons]
    */
   showSuccess(lesson, explanation, extraButtons = []) {
-    markFinished(lesson);
+    if (!this.progress.isCredited) {
+      markFinished(lesson);
+      this.page.run.updateProgress({ isCredited: true });
+    }
 
     const title = lesson.title.endsWith("?") ? lesson.title : `${lesson.title}.`;
     showBanner([`✓ Goal reached: ${title}`, ...explanation], [...extraButtons, ...this.followUps(lesson)], "right");
@@ -166,9 +167,9 @@ export class Tutor {
   followUps(lesson) {
     const controls = [];
     if ("questions" in lesson) {
-      for (const [label, branch] of lesson.extraBranches ?? []) {
-        if (branch === this.currentPick?.branch) continue;
-        controls.push(button(label, () => this.playPick(lesson, { label, branch })));
+      for (const [label] of lesson.extraBranches ?? []) {
+        if (label === this.progress.pick?.label) continue;
+        controls.push(button(label, () => this.playPick(lesson, lesson.questions.length, label)));
       }
     }
 
@@ -182,45 +183,34 @@ export class Tutor {
 
   // ---- Quizzes ----
 
-  /** @param {Quiz} quiz */
-  questionIndex(quiz) {
-    return (this.correctCounts.get(quiz) ?? 0) % quiz.questions.length;
-  }
-
-  /** @param {Quiz} quiz */
-  sceneScript(quiz) {
-    const { scene } = quiz.questions[this.questionIndex(quiz)];
-    return scene ? `${quiz.script}${scene}\n` : quiz.script;
-  }
-
   /**
    * @param {Quiz} quiz
    * @param {Answer} answer
    */
   showQuizQuestion(quiz, answer) {
-    if (!isAtEndOf(this.sceneScript(quiz), answer)) {
-      showPrompt(quiz, quiz.goal, [button("Back to the question", () => this.openScene(quiz))]);
+    const index = this.progress.correctCount % quiz.questions.length;
+    if (!isAtEndOf(sceneScript(quiz, index), answer)) {
+      showPrompt(quiz, quiz.goal, [button("Back to the question", () => this.openScene(quiz, index))]);
       return;
     }
 
-    const index = this.questionIndex(quiz);
     showPrompt(quiz, quiz.goal, index > 0 ? [progressNote(quiz, index)] : []);
     hideSpoilers(quiz.hiddenNodes);
 
     const question = quiz.questions[index];
     const branches = new Map(question.picks);
     askQuestion(question.text, [...branches.keys()], (label) => {
-      const wrongBranch = branches.get(label);
-      const isLastQuestion = index === quiz.questions.length - 1;
-      this.correctCounts.set(quiz, wrongBranch ? index : index + 1);
+      const isCorrect = branches.get(label) === null;
+      const correctCount = isCorrect ? index + 1 : index;
 
-      if (wrongBranch || isLastQuestion) {
-        void this.playPick(quiz, { label, branch: wrongBranch ?? quiz.correctBranch }, answer.at);
-      } else if (isAtEndOf(this.sceneScript(quiz), answer)) {
+      if (!isCorrect || correctCount === quiz.questions.length) {
+        void this.playPick(quiz, correctCount, label, answer.at);
+      } else if (isAtEndOf(sceneScript(quiz, correctCount), answer)) {
+        this.page.run.updateProgress({ correctCount });
         this.showQuizQuestion(quiz, answer);
         focusQuestion();
       } else {
-        void this.openScene(quiz);
+        void this.openScene(quiz, correctCount);
       }
     });
   }
@@ -228,19 +218,19 @@ export class Tutor {
   /**
    * Plays the run in which the nodes do what the student has picked.
    * @param {Quiz} quiz
-   * @param {QuizPick} pick
+   * @param {number} correctCount The number of correct answers, including this one.
+   * @param {string} label
    * @param {number} [position] Where to start, unless the branch has its own script.
    */
-  async playPick(quiz, pick, position = commandsOf(quiz.script).length) {
-    const { branch } = pick;
+  async playPick(quiz, correctCount, label, position = commandsOf(quiz.script).length) {
+    const { openRun, run, togglePlayback } = this.page;
+    const branch = branchFor(quiz, correctCount, label);
     const at = branch.script ? commandsOf(branch.script).length : position;
+    const progress = { correctCount, pick: { label } };
 
-    // Opening a run clears the current pick, so set it afterwards, but before the run is drawn.
-    const opened = this.page.openRun(scriptOf(quiz, branch), { at, lesson: quiz.title });
-    this.currentPick = pick;
-    await opened;
-
-    if (this.currentPick === pick) this.page.togglePlayback();
+    const isOpened = await openRun(scriptOf(quiz, branch), { at, lesson: quiz.title, progress });
+    const hasMovedOn = run.pendingRequests > 0;
+    if (isOpened && !hasMovedOn) togglePlayback();
   }
 
   /**
@@ -249,7 +239,9 @@ export class Tutor {
    * @param {QuizPick} pick
    */
   showPickResult(quiz, answer, pick) {
-    const { label, branch } = pick;
+    const { label } = pick;
+    const { correctCount } = this.progress;
+    const branch = branchFor(quiz, correctCount, label);
     if (answer.at < answer.commands.length) {
       showPrompt(quiz, `You picked “${label}”. Watch what happens.`);
       return;
@@ -262,8 +254,9 @@ export class Tutor {
       return;
     }
 
-    const isFinished = this.correctCounts.get(quiz) === quiz.questions.length;
-    const controls = isFinished ? this.followUps(quiz) : [button("Answer again", () => this.openScene(quiz))];
+    const isFinished = correctCount === quiz.questions.length;
+    const retry = button("Answer again", () => this.openScene(quiz, correctCount));
+    const controls = isFinished ? this.followUps(quiz) : [retry];
     const headline = `${branch.isSafe ? "This is safe." : "✗"} ${pick.outcome}`;
     showBanner([headline, branch.why ?? ""], controls, branch.isSafe ? "safe" : "wrong");
   }
@@ -280,7 +273,8 @@ export class Tutor {
     const time = answer?.view.time;
     if (!lesson || !("predictions" in lesson) || !time) return Infinity;
 
-    const isMeasuring = !this.verdict && this.predictedPicks.length === lesson.predictions.length;
+    const { verdict, predictedPicks } = this.progress;
+    const isMeasuring = !verdict && predictedPicks.length === lesson.predictions.length;
     return isMeasuring ? lesson.endTime(time) : Infinity;
   }
 
@@ -289,20 +283,20 @@ export class Tutor {
    * @param {Answer} answer
    */
   showTrial(trial, answer) {
-    const { clock } = this.page;
+    const { clock, run } = this.page;
     const { view } = answer;
     if (view.time && !clock.isRunning && clock.now >= this.endTime(trial.title, answer)) {
-      this.verdict = this.gradeTrial(trial, view.time, view);
+      run.updateProgress({ verdict: this.gradeTrial(trial, view.time, view) });
     }
 
     // Redrawing buttons while the clock runs would lose clicks.
     const canRedraw = !answer.isPartial;
-    if (this.verdict) {
-      if (canRedraw) this.showVerdict(trial, this.verdict);
+    if (this.progress.verdict) {
+      if (canRedraw) this.showVerdict(trial, this.progress.verdict);
       return;
     }
 
-    if (this.predictedPicks.length === trial.predictions.length) {
+    if (this.progress.predictedPicks.length === trial.predictions.length) {
       const predictions = this.quotedPredictions(trial).join(" and ");
       showPrompt(trial, `You predict ${predictions}. Watch the timers around the nodes.`);
       return;
@@ -319,17 +313,17 @@ export class Tutor {
    * @param {Answer} answer
    */
   askPrediction({ title, predictions }, answer) {
-    const { clock } = this.page;
-    const index = this.predictedPicks.length;
+    const { clock, run } = this.page;
+    const index = this.progress.predictedPicks.length;
     const prediction = predictions[index];
     const labels = prediction.picks(clock.timing);
 
     hideSpoilers();
     askQuestion(`Question ${index + 1} of ${predictions.length}: ${prediction.text}`, labels, (label) => {
-      this.predictedPicks.push(labels.indexOf(label));
+      run.updateProgress({ predictedPicks: [...this.progress.predictedPicks, labels.indexOf(label)] });
       this.show(title, answer, null);
 
-      if (this.predictedPicks.length < predictions.length) {
+      if (this.progress.predictedPicks.length < predictions.length) {
         focusQuestion();
       } else {
         setEnabled("run", true);
@@ -342,7 +336,7 @@ export class Tutor {
   /** @param {Trial} trial */
   quotedPredictions(trial) {
     const { timing } = this.page.clock;
-    return this.predictedPicks.map((pick, index) => `“${trial.predictions[index].picks(timing)[pick]}”`);
+    return this.progress.predictedPicks.map((pick, index) => `“${trial.predictions[index].picks(timing)[pick]}”`);
   }
 
   /**
@@ -352,7 +346,9 @@ export class Tutor {
    * @returns {TrialVerdict}
    */
   gradeTrial(trial, time, view) {
-    const results = this.predictedPicks.map((pick, index) => pick === trial.predictions[index].correctPick(time, view));
+    const results = this.progress.predictedPicks.map(
+      (pick, index) => pick === trial.predictions[index].correctPick(time, view),
+    );
     const labels = this.quotedPredictions(trial);
     const grades = results.map((isCorrect, index) => `${labels[index]} was ${isCorrect ? "right" : "wrong"}`);
 
@@ -386,13 +382,35 @@ export class Tutor {
    * @param {string} text
    */
   retryButton(trial, text) {
-    return button(text, () => this.openScene(trial, { timing: this.page.clock.timing }));
+    return button(text, () => this.openScene(trial, 0, { timing: this.page.clock.timing }));
   }
 }
 
-/** @param {string | null} title */
+/** @param {string | null | undefined} title */
 function findLesson(title) {
   return LESSONS.find((lesson) => lesson.title === title);
+}
+
+/**
+ * Returns the script that leads up to the question at `index`.
+ * @param {Quiz} quiz
+ * @param {number} index
+ */
+function sceneScript(quiz, index) {
+  const { scene } = quiz.questions[index];
+  return scene ? `${quiz.script}${scene}\n` : quiz.script;
+}
+
+/**
+ * Returns the branch that a pick leads to. Once all answers are correct, only the extra branches are left to pick.
+ * @param {Quiz} quiz
+ * @param {number} correctCount
+ * @param {string} label
+ * @returns {Branch}
+ */
+function branchFor(quiz, correctCount, label) {
+  const picks = quiz.questions[correctCount]?.picks ?? quiz.extraBranches;
+  return new Map(picks).get(label) ?? quiz.correctBranch;
 }
 
 /**

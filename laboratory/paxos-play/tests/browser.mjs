@@ -89,10 +89,13 @@ function controlFrames() {
   globalThis.fetch = async (...request) => {
     pendingRequests += 1;
     totalRequests += 1;
-    const response = await realFetch(...request);
-    const text = await response.text();
-    pendingRequests -= 1;
-    return { ok: response.ok, status: response.status, text: () => text };
+    try {
+      const response = await realFetch(...request);
+      const text = await response.text();
+      return { ok: response.ok, status: response.status, text: () => text };
+    } finally {
+      pendingRequests -= 1;
+    }
   };
 
   Worker.prototype.postMessage = function (message) {

@@ -1,0 +1,51 @@
+// Reads and writes the parts of a script's text that the page needs. The program parses everything else.
+
+/** @import { Answer, Timing } from "./types.js" */
+
+const TIMING_NOTE =
+  /^# After step (\d{1,9}), the clock is set to timeout ([1-9]\d{0,3}) ms, delay ([1-9]\d{0,3}) ms\.$/;
+
+/**
+ * Writes out a script with its comments.
+ * @param {Answer} answer
+ * @param {number} [commandCount] How many of its commands to include.
+ */
+export function formatScript({ head, commands, comments }, commandCount = commands.length) {
+  const lines = [head, ""];
+  for (const [index, command] of commands.slice(0, commandCount).entries()) {
+    if (comments[index]) lines.push(`# ${comments[index]}`);
+    lines.push(command);
+  }
+  return `${lines.join("\n")}\n`;
+}
+
+/**
+ * Returns the time in a command's trailing comment, or `null` if it has none. See `timestamp.rs` in `paxos-board`.
+ * @param {string} command
+ */
+export function timestampOf(command) {
+  const match = / {2}# at (\d{1,9}) ms(,|$)/.exec(command);
+  return match ? Number(match[1]) : null;
+}
+
+/**
+ * Returns a last line for a script whose clock settings were changed during a pause. Settings are normally part of the
+ * next command's timestamp, but there is no such command yet.
+ * @param {Timing} timing
+ * @param {number} position
+ */
+export function formatTimingNote({ timeout, delay }, position) {
+  return `# After step ${position}, the clock is set to timeout ${timeout} ms, delay ${delay} ms.\n`;
+}
+
+/**
+ * Reads the line that `formatTimingNote` writes. Returns `null` if the script doesn't end with one.
+ * @param {string} script
+ */
+export function parseTimingNote(script) {
+  const match = TIMING_NOTE.exec(script.trimEnd().split("\n").at(-1) ?? "");
+  if (!match) return null;
+
+  const [position, timeout, delay] = match.slice(1).map(Number);
+  return { position, timing: { timeout, delay } };
+}

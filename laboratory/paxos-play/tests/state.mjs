@@ -1,0 +1,497 @@
+// Browser tests that the page keeps a student's work: across a reload, the Back and Forward buttons, a server outage and
+// slips of the mouse. `cargo xtask page` runs them.
+
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { connect, createServer } from "node:net";
+import { createInterface } from "node:readline";
+import { after, before, test } from "node:test";
+import { pathToFileURL } from "node:url";
+
+import { formatHash } from "../page/address.js";
+import { LESSONS, commandsOf } from "../page/lessons.js";
+import { PRESETS } from "../page/presets.js";
+import { open, start } from "./browser.mjs";
+
+/** @typedef {Awaited<ReturnType<typeof open>>} Page */
+
+const browser = start();
+/** @type {import("node:child_process").ChildProcess} */
+let program;
+/** The address of the served page. */
+let url = "";
+/** The page as one file, if it was built. */
+const file = process.env.PAGE && pathToFileURL(process.env.PAGE).href;
+
+before(async () => {
+  program = spawn(process.env.PLAY ?? "paxos-play", ["play", "--json"], { stdio: ["ignore", "pipe", "inherit"] });
+  const [line] = await once(createInterface({ input: program.stdout }), "line");
+  url = JSON.parse(line).url;
+});
+
+after(async () => {
+  program.kill("SIGINT");
+  await browser.stop();
+});
+
+const text = (/** @type {string} */ id) => `document.getElementById("${id}").textContent`;
+const says = (/** @type {string} */ id, /** @type {string} */ words) =>
+  `${text(id)}.includes(${JSON.stringify(words)})`;
+const isAt = (/** @type {number} */ step) => `${text("where")}.startsWith("${step} of ")`;
+const IS_LOADED = `Boolean(document.getElementById("time")?.textContent)`;
+const IS_RUNNING = `("running" in document.body.dataset)`;
+const LINKED_SCRIPT = "decodeURIComponent(location.hash)";
+const SLIDERS = `["timeout", "delay"].map((id) => document.getElementById(id).value).join()`;
+const FOCUS = `document.activeElement.checkVisibility() && (document.activeElement.id || document.activeElement.ariaLabel)`;
+
+const linkToEnd = (/** @type {string} */ script) => formatHash(script, commandsOf(script).length);
+const PAUSED_CLUSTER = linkToEnd(PRESETS[0].script);
+
+/** A quiz with several questions. */
+const QUIZ = LESSONS[14];
+const QUIZ_LINK = "#lesson-15";
+const rightPick = (/** @type {number} */ index) => QUIZ.questions[index].picks.find(([, branch]) => !branch)[0];
+const wrongPick = (/** @type {number} */ index) => QUIZ.questions[index].picks.find(([, branch]) => branch)[0];
+const isAsking = (/** @type {number} */ index) => says("question", QUIZ.questions[index].text);
+
+/**
+ * Opens the page with frames that the test controls, and fails if the page logs an error.
+ * @param {string} address
+ * @param {(page: Page) => Promise<void>} steps
+ * @param {Parameters<typeof open>[2]} [screen]
+ */
+async function inPage(address, steps, screen) {
+  const page = await open(browser, address, { hasFrames: true, ...screen });
+  try {
+    await page.until(IS_LOADED);
+    await settle(page);
+    await steps(page);
+    assert.deepEqual(page.errors, []);
+  } finally {
+    await page.close();
+  }
+}
+
+/**
+ * Runs a test against both the served page and the bundled file.
+ * @param {string} name
+ * @param {string} hash
+ * @param {(page: Page) => Promise<void>} steps
+ * @param {Parameters<typeof open>[2]} [screen]
+ */
+function testPage(name, hash, steps, screen) {
+  test(name, () => inPage(url + hash, steps, screen));
+  if (file) test(`${name}, in one file`, () => inPage(file + hash, steps, screen));
+}
+
+/**
+ * Runs a test against the served page, through a relay at another port that the test can switch off.
+ * @param {string} name
+ * @param {string} hash
+ * @param {(page: Page, setServerUp: (isUp: boolean) => void) => Promise<void>} steps
+ */
+function testRelayedPage(name, hash, steps) {
+  test(name, async () => {
+    const sockets = new Set();
+    let isUp = true;
+    const setServerUp = (/** @type {boolean} */ value) => {
+      isUp = value;
+      if (!isUp) for (const socket of sockets) socket.destroy();
+    };
+
+    const relay = createServer((client) => {
+      if (!isUp) return void client.destroy();
+
+      const server = connect(Number(new URL(url).port), "127.0.0.1");
+      for (const socket of [client, server]) sockets.add(socket.on("error", () => {}));
+      client.pipe(server).pipe(client);
+    });
+    await once(relay.listen(0, "127.0.0.1"), "listening");
+
+    try {
+      await inPage(`http://127.0.0.1:${relay.address().port}/${hash}`, async (page) => {
+        await steps(page, setServerUp);
+        // The browser logs each failed request.
+        page.errors.splice(0, Infinity, ...page.errors.filter((error) => !error.includes("net::ERR_")));
+      });
+    } finally {
+      setServerUp(false);
+      relay.close();
+    }
+  });
+}
+
+/** Waits until the program has answered all requests. */
+const settle = (/** @type {Page} */ page) => page.value("pass(0)");
+
+/**
+ * @param {Page} page
+ * @param {string} name
+ */
+async function click(page, name) {
+  await page.click(name);
+  await settle(page);
+}
+
+/** @param {Page} page */
+async function reload(page) {
+  await page.leave("location.reload()");
+  await page.until(IS_LOADED);
+  await settle(page);
+}
+
+/**
+ * Lets the clock run quickly until an expression is true.
+ * @param {Page} page
+ * @param {string} expression
+ */
+async function passUntil(page, expression) {
+  await page.value(`document.getElementById("speed").selectedOptions[0].value = "30"`);
+  for (let tenths = 0; !(await page.value(expression)); tenths += 1) {
+    assert.ok(tenths < 500, `this never became true: ${expression}`);
+    await page.value("pass(100)");
+  }
+}
+
+/**
+ * @param {Page} page
+ * @param {string} id
+ * @param {number} value
+ */
+const setSlider = (page, id, value) =>
+  page.value(`{
+    const slider = document.getElementById("${id}");
+    slider.value = ${value};
+    for (const type of ["input", "change"]) slider.dispatchEvent(new Event(type, { bubbles: true }));
+  }`);
+
+/**
+ * Clicks with the mouse several times in one place, slowly enough for the page to react in between.
+ * @param {Page} page
+ * @param {string} selector
+ * @param {number} count
+ */
+async function clickRepeatedly(page, selector, count) {
+  const { x, y } = await page.value(`{
+    const { x, y, width, height } = document.querySelector(${JSON.stringify(selector)}).getBoundingClientRect();
+    ({ x: x + width / 2, y: y + height / 2 });
+  }`);
+
+  for (let clickCount = 1; clickCount <= count; clickCount += 1) {
+    for (const type of ["mousePressed", "mouseReleased"]) {
+      await page.send("Input.dispatchMouseEvent", { type, x, y, button: "left", clickCount });
+    }
+    await settle(page);
+  }
+}
+
+/**
+ * @param {Page} page
+ * @param {string} node
+ */
+const selectNode = (page, node) => page.value(`document.querySelector('#ring [data-key="${node}"]').click()`);
+
+// ---- The playground ----
+
+testPage("the address and a reload keep a run whose clock is running", "", async (page) => {
+  await passUntil(page, says("slots", "A2:y"));
+  await click(page, "Crash the leader");
+  assert.match(await page.value(LINKED_SCRIPT), /crash n1 {2}# at [1-9]\d* ms/);
+
+  await passUntil(page, says("moments", "gets a response again"));
+  await page.until(`/deliver n[23] n[23] Accepted/.test(${LINKED_SCRIPT})`);
+  await reload(page);
+  assert.match(await page.value(text("moments")), /becomes the leader.*The leader n1 crashes/);
+  assert.ok(await page.value(IS_RUNNING));
+});
+
+testPage("a paused run is still paused after a reload, and still holds its messages", "", async (page) => {
+  await click(page, "Pause");
+  while (!(await page.value(`Boolean(document.querySelector('[aria-label^="Hold "]'))`))) {
+    await click(page, "Next step");
+  }
+  await page.value(`document.querySelector('[aria-label^="Hold "]').click()`);
+  await settle(page);
+  const position = await page.value(text("where"));
+
+  await reload(page);
+  assert.equal(await page.value(IS_RUNNING), false);
+  assert.equal(await page.value(text("where")), position);
+  assert.equal(await page.value(`document.querySelectorAll("#network .held").length`), 1);
+});
+
+testPage("settings that are changed during a pause are in the link and the script", PAUSED_CLUSTER, async (page) => {
+  await setSlider(page, "timeout", 400);
+  await setSlider(page, "delay", 40);
+  await page.value(`navigator.clipboard.writeText = async (text) => { globalThis.copied = text; }`);
+  await page.click("Copy script");
+  const script = await page.value("copied");
+  assert.match(script, /timeout 400 ms, delay 40 ms/);
+
+  await inPage(await page.value("location.href"), async (other) => {
+    assert.equal(await other.value(SLIDERS), "400,40");
+
+    // The next command records the settings, and the note about them goes away.
+    await click(other, "Next step");
+    assert.match(await other.value(LINKED_SCRIPT), /# at \d+ ms, timeout 400 ms, delay 40 ms\n$/);
+  });
+
+  await click(page, "Running cluster");
+  assert.equal(await page.value(SLIDERS), "150,15");
+
+  await page.value(`{
+    const files = new DataTransfer();
+    files.items.add(new File([${JSON.stringify(script)}], "my.script"));
+    Object.assign(document.getElementById("file"), { files: files.files }).dispatchEvent(new Event("change"));
+  }`);
+  await page.until(`${SLIDERS} === "400,40" && ${isAt(3)}`);
+});
+
+for (const [width, height] of [
+  [1280, 720],
+  [390, 844],
+]) {
+  testPage(
+    `the list of events scrolls back to its start and keeps its place, at ${width} × ${height}`,
+    "",
+    async (page) => {
+      const list = `document.getElementById("moments")`;
+      const crash = `[...${list}.children].findLast((it) => it.textContent.includes("The leader n1 crashes"))`;
+      const crashOffset = `Math.round(${crash}.getBoundingClientRect().top - ${list}.getBoundingClientRect().top)`;
+      const failOver = async () => {
+        await click(page, "Crash the leader");
+        await passUntil(page, `${text("status")}.startsWith("The service is up")`);
+        await click(page, await page.value(text("restart")));
+      };
+
+      for (let count = 0; count < 3; count += 1) await failOver();
+      await page.value(`${list}.scrollTop = ${crashOffset}`);
+      const offset = await page.value(crashOffset);
+      assert.ok(await page.value(`${list}.scrollTop > 0 && ${offset} < ${list}.clientHeight`));
+
+      await click(page, "Cut off the leader");
+      assert.ok(Math.abs((await page.value(crashOffset)) - offset) <= 1, "a new event doesn't move the old ones");
+
+      await click(page, "Pause");
+      assert.ok(await page.value(`[...${list}.children].every((it) => it.checkVisibility())`));
+    },
+    { width, height },
+  );
+}
+
+const BASIC_PRESET = PRESETS.at(-1).script;
+for (const [situation, script, node, expected] of [
+  ["a follower", PRESETS[0].script, "n2", /^n2 refuses \S+: n1 leads\.$/],
+  ["a busy proposer", BASIC_PRESET, "n1", /^n1 is still trying to get an earlier value chosen/],
+  [
+    "a node that has learned the value",
+    `${BASIC_PRESET.split("\n\n")[0]}\n\nrequest n1 propose blue  # at 0 ms\nstabilize\n`,
+    "n1",
+    /^n1 has already learned blue/,
+  ],
+]) {
+  testPage(`${situation} explains why it doesn't propose, with or without a pause`, linkToEnd(script), async (page) => {
+    const propose = async () => {
+      await selectNode(page, node);
+      await page.value(`document.querySelector('#selected [data-key^="Propose"]').click()`);
+      await settle(page);
+      assert.match(await page.value(text("problem")), expected);
+    };
+
+    await propose();
+    await page.press("Escape");
+    await click(page, "Run the clock");
+    await selectNode(page, node);
+    await click(page, `Cut n3 → ${node}`);
+    assert.equal(await page.value(text("problem")), "", "the next command removes the message");
+
+    await propose();
+    await page.value("pass(100)");
+    assert.ok(await page.value(`${IS_RUNNING} && ${text("problem")} !== ""`));
+  });
+}
+
+// ---- Lessons ----
+
+testPage("Back and Forward move between lessons that start from the same run", "#lesson-1", async (page) => {
+  await page.click("Lessons");
+  await click(page, LESSONS[1].title);
+
+  await page.value("history.back()");
+  await page.until(says("goal", LESSONS[0].title));
+  await page.value("history.forward()");
+  await page.until(says("goal", LESSONS[1].title));
+
+  // This is what Enter in the address bar does.
+  await page.value("location.assign(location.href)");
+  await reload(page);
+  assert.ok(await page.value(says("goal", LESSONS[1].title)));
+});
+
+testPage("a quiz keeps its answers across a reload, Back and Forward", QUIZ_LINK, async (page) => {
+  await click(page, rightPick(0));
+  await reload(page);
+  assert.ok(await page.value(isAsking(1)));
+
+  await click(page, rightPick(1));
+  await click(page, wrongPick(2));
+  await reload(page);
+  await page.value(`{
+    const slider = document.getElementById("position");
+    slider.value = slider.max;
+    slider.dispatchEvent(new Event("input"));
+  }`);
+  await page.until(says("after", "Answer again"));
+  const verdict = await page.value(text("goal"));
+
+  await page.value("history.back()");
+  await page.until(isAsking(2));
+  await page.value("history.forward()");
+  await page.until(`${text("goal")} === ${JSON.stringify(verdict)}`);
+  await click(page, "Answer again");
+  assert.ok(await page.value(isAsking(2)));
+
+  await page.click("Lessons");
+  await click(page, QUIZ.title);
+  assert.ok(await page.value(isAsking(0)), "choosing the lesson starts it again");
+});
+
+testPage("a trial keeps its settings, predictions and verdict across a reload", "#lesson-16", async (page) => {
+  await setSlider(page, "timeout", 200);
+  await click(page, "less than 200 ms");
+  await reload(page);
+  assert.equal(await page.value(SLIDERS), "200,15");
+
+  await click(page, "noticing the crash");
+  await reload(page);
+  await passUntil(page, says("goal", "“less than 200 ms” was wrong"));
+  const verdict = await page.value(text("goal"));
+
+  await reload(page);
+  assert.equal(await page.value(text("goal")), verdict);
+});
+
+testRelayedPage("an answer that can't reach the server changes nothing", QUIZ_LINK, async (page, setServerUp) => {
+  for (const index of [0, 1]) await click(page, rightPick(index));
+
+  setServerUp(false);
+  await page.click(rightPick(2));
+  await page.until(says("problem", "can't reach its server"));
+  setServerUp(true);
+  await page.until(`${text("problem")} === ""`);
+  assert.ok(await page.value(`${isAsking(2)} && document.getElementById("play").ariaPressed === "false"`));
+
+  await click(page, wrongPick(2));
+  assert.ok(await page.value(says("goal", `You picked “${wrongPick(2)}”`)));
+});
+
+testRelayedPage("Back takes effect once the server is back", "#lesson-1", async (page, setServerUp) => {
+  await click(page, "Ask n1 to propose blue");
+  await page.click("Lessons");
+  await click(page, LESSONS[1].title);
+
+  setServerUp(false);
+  await page.value("history.back()");
+  await page.until(says("problem", "can't reach its server"));
+  setServerUp(true);
+  await page.until(`${says("goal", LESSONS[0].title)} && ${isAt(1)} && ${text("problem")} === ""`);
+});
+
+testRelayedPage("the menu explains that ticks belong to a port", "#lesson-1", async (page) => {
+  const site = readFileSync(new URL("../../paxos-site/src/lib.rs", import.meta.url), "utf8");
+  const [, defaultPort] = /DEFAULT_PORT: u16 = (\d+)/.exec(site);
+
+  await page.click("Lessons");
+  assert.match(await page.value(text("dialog")), new RegExp(`the usual ${defaultPort}.*separate ticks for each port`));
+});
+
+testPage("starting again clears the ticks for good", QUIZ_LINK, async (page) => {
+  const openMenu = async () => {
+    await page.click("Lessons");
+    return page.value(text("dialog-title"));
+  };
+
+  for (const index of [0, 1, 2]) await click(page, rightPick(index));
+  await click(page, "Finish");
+  assert.match(await openMenu(), /: 1 of/);
+
+  await page.click("Start again…");
+  await page.click("Cancel");
+  assert.match(await openMenu(), /: 1 of/);
+
+  await page.click("Start again…");
+  await click(page, "Clear the ticks");
+  assert.ok(await page.value(says("goal", LESSONS[0].title)));
+
+  await page.value("history.back()");
+  await page.until(says("goal", "Goal reached"));
+  assert.match(await openMenu(), /: 0 of/);
+});
+
+testPage("the menu lists the lessons in the order of their numbers", "#lesson-1", async (page) => {
+  await page.click("Lessons");
+  assert.deepEqual(
+    await page.value(`[...document.querySelectorAll(".lessons li")].map((it) => it.value)`),
+    LESSONS.map((_, index) => index + 1),
+  );
+});
+
+// ---- Mouse and keyboard ----
+
+testPage("a double click gives one answer", QUIZ_LINK, async (page) => {
+  // Keep the answers of all questions in one place, whatever the fonts are.
+  const style = `#question [data-key="answer ${rightPick(0)}"] { position: fixed; top: 0; left: 0; z-index: 9 }`;
+  await page.value(`document.styleSheets[0].insertRule(${JSON.stringify(style)})`);
+
+  await clickRepeatedly(page, `[data-key="answer ${rightPick(0)}"]`, 2);
+  assert.ok(await page.value(isAsking(1)));
+});
+
+testPage("a double click takes one step, and still delivers an envelope", "#lesson-1", async (page) => {
+  await page.value(`document.getElementById("next").style.cssText = "position: fixed; top: 0; left: 0"`);
+  await clickRepeatedly(page, "#next", 2);
+  assert.ok(await page.value(isAt(1)));
+
+  await page.value("document.getAnimations().forEach((it) => it.finish())");
+  await clickRepeatedly(page, ".pile", 2);
+  assert.ok(await page.value(isAt(2)));
+
+  await clickRepeatedly(page, "#next", 3);
+  assert.ok(await page.value(isAt(4)), "further clicks in a series count");
+});
+
+testPage("the focus stays near a button that a lesson removes", "#lesson-2", async (page) => {
+  await selectNode(page, "n1");
+  await page.value(`document.querySelector('[aria-label="Crash: n1"]').focus()`);
+  await page.press("Enter");
+  await settle(page);
+  assert.match(String(await page.value(FOCUS)), /n1$/);
+});
+
+testPage("the focus stays on a visible control when the clock hides others", PAUSED_CLUSTER, async (page) => {
+  await page.value(`document.getElementById("next").focus()`);
+  await page.press("Shift+ArrowRight");
+  await settle(page);
+  assert.equal(await page.value(FOCUS), "run");
+
+  await selectNode(page, "n1");
+  await page.value(`document.querySelector('[aria-label="Crash: n1"]').focus()`);
+  await page.press("Enter");
+  await settle(page);
+  assert.equal(await page.value(FOCUS), "Node n1, down");
+
+  await page.value(`document.getElementById("restart").focus()`);
+  await page.press("Enter");
+  await settle(page);
+  assert.equal(await page.value(FOCUS), "run");
+});
+
+testPage("Escape closes “Script and link” and returns the focus to it", PAUSED_CLUSTER, async (page) => {
+  await page.value(`document.querySelector("#share summary").focus()`);
+  for (const key of ["Enter", "Tab", "Escape"]) await page.press(key);
+
+  assert.equal(await page.value(`document.getElementById("share").open`), false);
+  assert.equal(await page.value("document.activeElement.textContent"), "Script and link");
+});
