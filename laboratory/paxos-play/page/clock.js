@@ -14,7 +14,7 @@ import { violatedInvariants } from "./view.js";
  * @typedef {object} ClockCallbacks
  * @property {() => boolean} isBusy Whether the clock must wait because the student has opened a panel or a dialog.
  * @property {() => number} endTime The simulated time at which the current lesson stops the clock.
- * @property {() => void} onTimingChange
+ * @property {() => void} redraw
  * @property {() => void} onCommandsApplied Called when the run shows the immediate effects of the student's commands.
  * @property {(position: number) => void} goTo
  */
@@ -73,7 +73,7 @@ export class Clock {
     byId("settings").addEventListener("input", () => {
       run.pendingTiming = this.timing;
       this.nextDue = 0;
-      page.onTimingChange();
+      page.redraw();
       run.saveSoon();
     });
     byId("settings").addEventListener("change", () => run.history.save());
@@ -196,7 +196,9 @@ export class Clock {
 
     if (problem !== null || countViolations(run.answer) > violationsBefore) {
       this.halt();
-      await run.refresh(problem);
+      const isRefreshed = await run.refresh(problem);
+      // Even without a server, the button must show that the clock has stopped.
+      if (!isRefreshed) this.page.redraw();
       return;
     }
 

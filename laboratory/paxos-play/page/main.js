@@ -48,7 +48,7 @@ const splitter = new Splitter(executeWithClock);
 const clock = new Clock(run, {
   isBusy: () => cluster.context.selected !== null || dialog.open,
   endTime: () => tutor.endTime(run.lesson, run.answer),
-  onTimingChange: rerender,
+  redraw: rerender,
   onCommandsApplied: showRefusal,
   goTo,
 });

@@ -250,6 +250,9 @@ function legendEntry(className, meaning) {
  * @param {HTMLElement[]} headers
  */
 function scrollToLatestChange(columns, headers) {
+  // A pause brings back the old slots that a running clock omits. They must not count as the latest change.
+  if (columns.length > previousCells.size + 1) previousCells.clear();
+
   const changedIndex = columns.findLastIndex(
     ({ slot, cells }) => cells.some(isUsed) && previousCells.get(slot) !== JSON.stringify(cells),
   );

@@ -1,5 +1,5 @@
-// Browser tests that the page keeps a student's work: across a reload, the Back and Forward buttons, a server outage and
-// slips of the mouse. `cargo xtask page` runs them.
+// Browser tests that the page keeps a student's work: across a reload, the Back and Forward buttons, a server outage
+// and slips of the mouse. `cargo xtask page` runs them.
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -44,7 +44,7 @@ const IS_LOADED = `Boolean(document.getElementById("time")?.textContent)`;
 const IS_RUNNING = `("running" in document.body.dataset)`;
 const LINKED_SCRIPT = "decodeURIComponent(location.hash)";
 const SLIDERS = `["timeout", "delay"].map((id) => document.getElementById(id).value).join()`;
-const FOCUS = `document.activeElement.checkVisibility() && (document.activeElement.id || document.activeElement.ariaLabel)`;
+const FOCUS = `((it) => it.checkVisibility() && (it.id || it.ariaLabel))(document.activeElement)`;
 
 const linkToEnd = (/** @type {string} */ script) => formatHash(script, commandsOf(script).length);
 const PAUSED_CLUSTER = linkToEnd(PRESETS[0].script);
@@ -280,6 +280,25 @@ for (const [width, height] of [
     { width, height },
   );
 }
+
+testPage("the latest slots stay in view when a long run is paused", "", async (page) => {
+  await passUntil(page, says("slots", "A30:"));
+  await click(page, "Pause");
+
+  const hiddenWidth = `((it) => it.scrollWidth - it.clientWidth - it.scrollLeft)(document.getElementById("slots"))`;
+  assert.ok((await page.value(hiddenWidth)) < 200);
+});
+
+testRelayedPage("the clock stops without its server, and can go on afterwards", "", async (page, setServerUp) => {
+  setServerUp(false);
+  await passUntil(page, says("problem", "can't reach its server"));
+  assert.equal(await page.value(text("run")), "Run the clock");
+
+  setServerUp(true);
+  await page.until(`${text("problem")} === ""`);
+  await click(page, "Run the clock");
+  await passUntil(page, says("slots", "A2:y"));
+});
 
 const BASIC_PRESET = PRESETS.at(-1).script;
 for (const [situation, script, node, expected] of [
