@@ -3,14 +3,14 @@
 
 use paxos_judge::Explanation;
 use paxos_members::Change;
-use paxos_messages::Ballot;
+use paxos_messages::{Ballot, Slot};
 use paxos_process::NodeSet;
 use paxos_sim::{History, Invariant};
 
 use crate::{
     Chosen, Evidence, Question,
     observer::{Decision, Decree, Observer, Proposal, Votes},
-    phrases::{join_list, list_nodes, node_names},
+    phrases::{list_nodes, node_names},
 };
 
 /// States `invariant` in one sentence. `has_slots` is whether the protocol decides a value for each of several slots,
@@ -57,7 +57,7 @@ fn decision_view<V: Decree>(observer: &Observer<V>, decision: &Decision<'_, V>) 
 }
 
 /// Builds the question "Is a value chosen now?" and its answer. If the protocol has slots, the question is about the
-/// value and slot of the newest vote.
+/// value and slot of the newest vote. `chosen` must list all the [`chosen_values`].
 pub(crate) fn chosen_question<V: Decree>(observer: &Observer<V>, chosen: &[Chosen]) -> Question {
     let general_text = "Is a value chosen now?".to_owned();
     let Some(newest_vote) = observer.newest_vote() else {
@@ -71,20 +71,20 @@ pub(crate) fn chosen_question<V: Decree>(observer: &Observer<V>, chosen: &[Chose
     };
 
     // Find the chosen values that the question is about. Without slots, that is all of them.
-    let Chosen { slot, value, ballot, voters, .. } = decision_view(observer, &newest_vote);
+    let Chosen { slot, value, .. } = decision_view(observer, &newest_vote);
     let is_relevant = |entry: &&Chosen| slot.is_none() || (entry.slot == slot && entry.value == value);
-    let mut relevant_values: Vec<&Chosen> = chosen.iter().filter(is_relevant).collect();
-    relevant_values.dedup_by_key(|entry| &entry.value);
+    let mut relevant_values: Vec<_> =
+        observer.decisions().zip(chosen).filter(|(_, entry)| is_relevant(entry)).collect();
+    relevant_values.dedup_by_key(|(_, entry)| &entry.value);
 
+    let describe = |decision: &Decision<'_, V>| observer.describe_votes(decision.proposal, decision.voters);
     let explanation = if !relevant_values.is_empty() {
-        let sentences = relevant_values
-            .iter()
-            .map(|entry| format!("{} voted for {} in {}.", join_list(&entry.voters, "and"), entry.value, entry.ballot));
-        format!("{} That is a quorum.", sentences.collect::<Vec<_>>().join(" "))
+        let sentences: String = relevant_values.iter().map(|(decision, _)| describe(decision) + ". ").collect();
+        format!("{sentences}That is a quorum.")
     } else if observer.kind.name == "raft" {
         format!("No leader has stored both {value} and an entry from its own term on a majority of the voters.")
     } else {
-        format!("Only {} voted for {value} in {ballot}.", join_list(&voters, "and"))
+        format!("Only {}.", describe(&newest_vote))
     };
 
     // The question isn't worth asking about a chosen slot once some node knows the answer.
@@ -149,10 +149,12 @@ pub(crate) fn violation_evidence<V: Decree>(
             let not_durable = fact(format!("That promise or vote is not on disk at {violator_names}."));
             Some([Evidence { at: position, ..commitment }, not_durable])
         }
-        Invariant::LogsArePrefixes => Some([
-            fact(format!("{violator_names} delivered a slot to the application.")),
-            fact(format!("An earlier slot had not been delivered at {violator_names}.")),
-        ]),
+        Invariant::LogsArePrefixes => Some(find_gap(observer, violators).unwrap_or_else(|| {
+            [
+                fact(format!("{violator_names} delivered a slot to the application.")),
+                fact(format!("An earlier slot had not been delivered at {violator_names}.")),
+            ]
+        })),
         Invariant::FreshReads => {
             let known_value = violators.iter().find_map(|node| observer.nodes[&node].learned_before_read.clone());
             known_value.map(|learned| {
@@ -190,9 +192,12 @@ pub(crate) fn linearizability_evidence<V: Decree>(explanation: &Explanation, obs
 pub(crate) fn find_two_chosen_values<V: Decree>(observer: &Observer<V>) -> Option<[Evidence; 2]> {
     // The decisions are sorted by slot, so if a slot has two different values, some adjacent pair differs.
     let mut neighbours = observer.decisions().zip(observer.decisions().skip(1));
-    let (first, second) = neighbours.find(|(first, second)| {
+    let (_, second) = neighbours.find(|(first, second)| {
         first.proposal.slot == second.proposal.slot && first.proposal.value != second.proposal.value
     })?;
+
+    // If the first value was chosen in several ballots, cite the one that decided it.
+    let first = observer.decisions().find(|decision| decision.proposal.slot == second.proposal.slot)?;
     Some([observer.chosen_evidence(&first), observer.chosen_evidence(&second)])
 }
 
@@ -213,6 +218,23 @@ fn find_two_learned_values<V: Decree>(
     }))
 }
 
+/// Finds a slot that one of `nodes` has delivered without the slot before it. There is none if the same command went on
+/// to fill the gap.
+fn find_gap<V: Decree>(observer: &Observer<V>, nodes: NodeSet) -> Option<[Evidence; 2]> {
+    nodes.iter().find_map(|node| {
+        let history = &observer.nodes[&node];
+        let expected_slots = history.snapshot_end.unwrap_or(Slot(0)).and_later();
+        let ((slot, value), missing) =
+            history.learned.iter().zip(expected_slots).find(|((slot, _), next)| *slot > next)?;
+
+        let texts = [
+            format!("{node} delivered {value} in {slot} to the application."),
+            format!("{node} had not delivered the earlier slot {missing}."),
+        ];
+        Some(texts.map(|text| observer.evidence(NodeSet::only(node), text)))
+    })
+}
+
 /// Finds a chosen value that no client proposed.
 fn find_unrequested_value<V: Decree>(history: &History<V>, observer: &Observer<V>) -> Option<[Evidence; 2]> {
     let requested_values = history.wanted();
@@ -230,11 +252,8 @@ fn find_two_values_in_ballot<V: Decree>(observer: &Observer<V>) -> Option<[Evide
     for (proposal, origin) in &observer.proposals {
         facts.push((proposal, observer.proposal_evidence(proposal, *origin)));
     }
-    for (proposal, Votes { voters, last_vote_position, .. }) in &observer.votes {
-        let value = &proposal.value;
-        let ballot = observer.kind.format_ballot(proposal.ballot);
-        let text = format!("{} voted for {value} in {ballot}.", list_nodes(*voters));
-        facts.push((proposal, Evidence { at: *last_vote_position, ..observer.evidence(*voters, text) }));
+    for (proposal, votes) in &observer.votes {
+        facts.push((proposal, observer.vote_evidence(proposal, votes)));
     }
     facts.retain(|(proposal, _)| proposal.ballot != Ballot::FAST);
 

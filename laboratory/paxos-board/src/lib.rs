@@ -28,6 +28,7 @@ mod observer;
 mod offer;
 mod phrases;
 mod proposers;
+mod raft_entries;
 mod replay;
 mod table;
 mod view;

@@ -33,6 +33,8 @@ pub(crate) struct Narrator {
     pub(crate) nodes_execute: bool,
     /// Whether leases are enabled. If so, a node also ignores probes for a while after it starts.
     pub(crate) has_leases: bool,
+    /// Whether the replicas run with [`Tuning::receipts`](paxos_messages::Tuning::receipts), as real nodes do.
+    pub(crate) has_receipts: bool,
     nodes: BTreeMap<NodeId, Incarnation>,
     /// The nodes that have lost their disks at any point in the run.
     lost_disks: NodeSet,
@@ -111,6 +113,7 @@ impl Narrator {
             application: Application::default(),
             nodes_execute: false,
             has_leases: false,
+            has_receipts: false,
             nodes: BTreeMap::new(),
             lost_disks: NodeSet::EMPTY,
             last_votes: BTreeMap::new(),

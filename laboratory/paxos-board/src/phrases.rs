@@ -1,5 +1,6 @@
 //! Functions and phrases for building the sentences that the page shows.
 
+use paxos_messages::Slot;
 use paxos_process::NodeSet;
 
 use crate::Record;
@@ -35,6 +36,12 @@ pub fn unsynced_suffix(disk: &[Record]) -> &'static str {
     if is_unsynced { ", not on disk yet" } else { "" }
 }
 
+/// If `record` starts with `prefix` and a slot number, returns that slot and the rest of the record.
+pub(crate) fn parse_record<'a>(record: &'a str, prefix: &str) -> Option<(Slot, &'a str)> {
+    let (number, rest) = record.strip_prefix(prefix)?.split_once(' ')?;
+    Some((Slot(number.parse().ok()?), rest))
+}
+
 /// Rewords the text of a log's message for display. Fields that refer to the slots below the first slot, `s0`, are
 /// omitted, because there are no such slots.
 pub(crate) fn display_text(text: &str) -> String {
@@ -49,19 +56,33 @@ pub(crate) fn summarise_effects(effects: &[String]) -> Vec<String> {
     let is_result = |effect: &String| effect.starts_with("violates") || effect.starts_with("output");
     let is_long = effects.len() > MAX_UNABRIDGED_EFFECTS && effects.iter().any(is_result);
 
+    effects.iter().filter(|effect| !is_long || is_result(effect)).map(|effect| reword_effect(effect)).collect()
+}
+
+/// Rewords one effect. Its first word is a label, which the page turns into a colour, so the remaining words must tell
+/// the student what happened.
+fn reword_effect(effect: &str) -> String {
     // A newly elected node that is still taking over also rejects requests with "no leader is known", so drop that
     // phrase. The list of client calls shows the real reason.
-    let reword = |effect: &String| display_text(effect.trim_end_matches(": no leader is known"));
-    effects.iter().filter(|effect| !is_long || is_result(effect)).map(reword).collect()
+    let effect = display_text(effect.trim_end_matches(": no leader is known"));
+
+    match effect.split_once(' ').map(|(label, text)| (label, text.trim_start())) {
+        Some(("lost", message)) => format!("lost this message is lost: {message}"),
+        Some(("cut", link)) => format!("cut the link {link} is cut"),
+        Some(("heal", link)) => format!("heal the link {link} works again"),
+        _ => effect,
+    }
+}
+
+/// Returns a message's kind, which is the first capitalised word of `text`. It isn't always the first word, because a
+/// leaderless log puts the slot before it.
+pub(crate) fn message_kind(text: &str) -> &str {
+    text.split(' ').find(|word| word.starts_with(char::is_uppercase)).unwrap_or("message")
 }
 
 /// Describes what a message does, as a phrase that follows the sender's name.
-///
-/// The message's kind is the first capitalised word of `text`. It isn't always the first word, because a leaderless log
-/// puts the slot before it.
 pub(crate) fn describe_message(text: &str) -> &'static str {
-    let kind = text.split(' ').find(|word| word.starts_with(char::is_uppercase)).unwrap_or_default();
-    match kind {
+    match message_kind(text) {
         "Prepare" => "asks for a promise to refuse lower ballots",
         "Promise" => "promises to refuse lower ballots",
         "Accept" => "asks for a vote for this value",

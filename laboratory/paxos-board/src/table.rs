@@ -7,7 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use paxos_messages::{Memory, Slot};
 use paxos_sim::SlotVoters;
 
-use crate::{Cell, Column, Kind, Record, Table, Voted, observer::NodeHistory, phrases::node_names};
+use crate::{
+    Cell, Column, Kind, Table, Voted,
+    observer::NodeHistory,
+    phrases::{node_names, parse_record},
+    raft_entries::{RaftEntry, raft_entries},
+};
 
 /// The data for one node's row.
 pub(crate) struct Row<'a> {
@@ -87,13 +92,15 @@ impl Row<'_> {
     /// Builds this node's cell for `slot`. `recorded_value` is the value in its `Learned` record, if it has one.
     fn cell(&self, kind: &Kind, slot: Slot, recorded_value: Option<&str>) -> Cell {
         let vote = self.memory.vote_in(slot).map(|vote| {
-            let is_synced = self.durable_memory.as_ref().is_none_or(|durable| durable.vote_in(slot) == Some(vote));
-            let plain_vote = Voted { value: vote.value.clone(), ballot: kind.format_ballot(vote.ballot), is_synced };
-            if kind.name == "raft" {
-                find_raft_entry(&self.history.disk, slot, &vote.value).unwrap_or(plain_vote)
-            } else {
-                plain_vote
+            let value = vote.value.clone();
+            if kind.name == "raft"
+                && let Some(RaftEntry { term, record }) = raft_entries(&self.history.disk, slot, &vote.value).next()
+            {
+                return Voted { value, ballot: format!("t{term}"), is_synced: record.synced };
             }
+
+            let is_synced = self.durable_memory.as_ref().is_none_or(|durable| durable.vote_in(slot) == Some(vote));
+            Voted { value, ballot: kind.format_ballot(vote.ballot), is_synced }
         });
 
         let delivered = self.history.learned.get(&slot);
@@ -111,26 +118,6 @@ impl Row<'_> {
             learned: learned.map(str::to_owned),
         }
     }
-}
-
-/// Looks up a Raft entry in the node's records to find the term in which it was created. The node's `Memory` can't
-/// supply this, because for the invariant checkers every entry has the term of the last one.
-fn find_raft_entry(disk: &[Record], slot: Slot, value: &str) -> Option<Voted> {
-    disk.iter().rev().find_map(|record| {
-        let (first_slot, entries) = parse_record(&record.text, "Appended s")?;
-        let offset = usize::try_from(slot.0.checked_sub(first_slot.0)?).ok()?;
-
-        // Each entry is printed as `VALUE of tTERM`, so every piece after the first starts with an entry's term.
-        let mut pieces = entries.strip_prefix(value).unwrap_or(entries).split(" of t");
-        let term = pieces.nth(offset + 1)?.split(' ').next()?;
-        Some(Voted { value: value.to_owned(), ballot: format!("t{term}"), is_synced: record.synced })
-    })
-}
-
-/// If `record` starts with `prefix` and a slot number, returns that slot and the rest of the record.
-fn parse_record<'a>(record: &'a str, prefix: &str) -> Option<(Slot, &'a str)> {
-    let (number, rest) = record.strip_prefix(prefix)?.split_once(' ')?;
-    Some((Slot(number.parse().ok()?), rest))
 }
 
 /// Even an empty log has this many columns, so that it looks like a log.

@@ -6,6 +6,8 @@
 
 #[path = "board/clock.rs"]
 mod clock;
+#[path = "board/evidence.rs"]
+mod evidence;
 #[path = "board/lab.rs"]
 mod lab;
 #[path = "board/log.rs"]
@@ -22,7 +24,7 @@ use std::{
 };
 
 use paxos_board::{Answer, Envelope, Replay, Request, View};
-use paxos_catalogue::{ENTRIES, Make, Options, Protocol, Subject, Visitor};
+use paxos_catalogue::{ENTRIES, Make, Options, Protocol, Subject, Tuning, Visitor, tuning};
 use paxos_play::{End, OFFER, board, search};
 use paxos_sim::{Script, World};
 
@@ -208,7 +210,7 @@ fn the_pages_buttons_can_change_the_membership() {
 fn only_a_slots_voters_can_choose_its_value() {
     let view = show_final_position(&mutant_script("G6")).view;
     let question = view.question.expect("the votes show it");
-    assert_eq!(question.why, "Only n2 and n3 voted for a in b1.3. Only votes from n3 and n4 count in s1.");
+    assert_eq!(question.why, "Only n2 and n3 voted for a in s1 (ballot b1.3). Only votes from n3 and n4 count in s1.");
     assert!(view.drawing.contains("s0: members 1") && !view.drawing.contains("s1: a is chosen"));
 
     let view = show_final_position(&mutant_script("G3")).view;
@@ -231,6 +233,26 @@ fn a_message_omits_an_empty_chosen_prefix() {
         message_texts(&format!("{script}stabilize\nrequest n1 propose b")),
         ["Accept b1.1 s1 b, chosen below s1"; 2]
     );
+}
+
+/// The page shows an effect's label only as a colour, so the text after it must tell these effects apart.
+#[test]
+fn a_lost_message_and_a_changed_link_are_described_in_words() {
+    let script = "protocol basic\nnodes 3\ndisk at-once\nloopback at-once\nrequest n1 propose a\n";
+    let after = |commands: &str| show_final_position(&format!("{script}{commands}"));
+
+    assert_eq!(after("drop n1 n2").view.summary, ["lost this message is lost: n1 → n2  Prepare b1.1"]);
+    assert_eq!(after("cut n1 n2").view.summary, ["cut the link n1 → n2 is cut"]);
+    assert_eq!(after("cut n1 n2\nheal n1 n2").view.summary, ["heal the link n1 → n2 works again"]);
+
+    for (commands, expected) in [
+        ("drop n1 n2", "n1's Prepare to n2 is lost. n1 asks for a promise"),
+        ("drop n1 n2\ndrop n1 n3", "n1's Prepare to n3 is lost. No message can be delivered."),
+        ("drop n1 n2\ndeliver n1 n3", "n3 promises"),
+    ] {
+        let hint = after(commands).guide.hint;
+        assert!(hint.starts_with(expected), "{hint}");
+    }
 }
 
 /// A node learns a value too early in the middle of `stabilize`. The violation must be reported even though that value
@@ -261,7 +283,7 @@ fn each_fact_names_its_nodes_and_its_step() {
 
     let raft_facts = facts_for(&mutant_script("R2"), "ChosenStaysChosen");
     let (second_fact, ..) = &raft_facts[1];
-    assert!(second_fact.starts_with("n3 has proposed no-op in t2"), "{raft_facts:?}");
+    assert!(second_fact.starts_with("n3 has proposed no-op in s1 (term t2)"), "{raft_facts:?}");
 
     let value_named_n3 =
         "protocol basic\nnodes 3\ndisk at-once\nloopback at-once\nmutant M7\nrequest n1 propose n3\nstabilize";
@@ -452,7 +474,7 @@ fn the_cost_of_a_run_grows_linearly() {
 #[test]
 fn a_run_can_be_exported_as_a_test() {
     let text = Replay::new(OFFER).golden("protocol basic\nnodes 3\nrequest n1 propose a\nstabilize").expect("a script");
-    assert_eq!(replay_in_world("basic", &text).join("\n"), text.lines().map(str::trim).collect::<Vec<_>>().join("\n"));
+    assert_eq!(replay_in_world(&text).join("\n"), text.lines().map(str::trim).collect::<Vec<_>>().join("\n"));
     assert!(text.contains("\n    learn "), "{text}");
 }
 
@@ -483,7 +505,7 @@ fn random_runs_on_a_board_match_the_simulator() {
         }
 
         let transcript_lines: Vec<_> = transcript.lines().map(str::trim).collect();
-        assert_eq!(replay_in_world(protocol, &transcript), transcript_lines, "{protocol} {seed}");
+        assert_eq!(replay_in_world(&transcript), transcript_lines, "{protocol} {seed}");
     }
 }
 
@@ -695,13 +717,17 @@ impl Random {
 
 /// Replays the script `text` in a new simulated cluster, without a board. Returns the trimmed lines that `paxos run`
 /// would print.
-fn replay_in_world(protocol: &str, text: &str) -> Vec<String> {
+fn replay_in_world(text: &str) -> Vec<String> {
     struct Replayer {
         script: Script,
     }
 
     impl Visitor<String> for Replayer {
         type Output = Vec<String>;
+
+        fn tuning(&self) -> Tuning {
+            tuning(&self.script.header)
+        }
 
         fn any<P: Subject>(self, new_node: impl Make<P>) -> Vec<String> {
             let setting = self.script.header.setting();
@@ -712,5 +738,6 @@ fn replay_in_world(protocol: &str, text: &str) -> Vec<String> {
     }
 
     let script = Script::parse(text).expect("a script");
-    paxos_catalogue::enter(protocol, &Options::default(), Replayer { script }).expect("a protocol")
+    let protocol = script.header.protocol.clone();
+    paxos_catalogue::enter(&protocol, &Options::default(), Replayer { script }).expect("a protocol")
 }

@@ -27,6 +27,9 @@ pub(crate) struct Observation<'a> {
     pub(crate) is_correct: bool,
     /// The nodes that are missing more chosen slots than a follower normally does.
     pub(crate) lagging_nodes: NodeSet,
+    /// Whether a leader keeps doubling its retransmission timeout for a node that it can't reach. Raft does so without
+    /// receipts, and may then wait for 64 heartbeats after the network has healed.
+    pub(crate) backs_off_while_unreachable: bool,
     pub(crate) state: ClusterState,
 }
 

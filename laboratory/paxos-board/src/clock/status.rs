@@ -79,10 +79,14 @@ fn describe_working_leader(leader: NodeId, observation: &Observation<'_>, is_in_
             "The service is up only on {leader}'s side. No other side can elect a leader, so clients there must wait."
         )
     } else if !lagging_voters.is_empty() {
-        format!(
-            "The service is up. {} must still catch up, which may take several heartbeats from {leader}.",
-            list_nodes(lagging_voters)
-        )
+        let names = list_nodes(lagging_voters);
+        if observation.backs_off_while_unreachable {
+            return format!(
+                "The service is up. {names} must still catch up, which can take dozens of heartbeats if {leader} has \
+                 backed off. Real nodes avoid this delay, as do scripts with “option receipts 1”."
+            );
+        }
+        format!("The service is up. {names} must still catch up, which may take several heartbeats from {leader}.")
     } else {
         format!("The service is up: {leader} is the leader and can reach a {}.", connectivity.quorum_noun())
     }

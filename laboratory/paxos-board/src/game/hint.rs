@@ -6,7 +6,8 @@ use paxos_sim::Choice;
 
 use super::{Decree, Game};
 use crate::{
-    phrases::join_list,
+    Moved,
+    phrases::{join_list, message_kind},
     proposers::{ExplainedProposal, ProposeRequest},
 };
 
@@ -28,7 +29,7 @@ impl<V: Decree> Game<V> {
             );
         }
 
-        let Some(next_command) = next_command else { return self.idle_hint(held) };
+        let Some(next_command) = next_command else { return self.drop_note() + &self.idle_hint(held) };
         if let Some(explanation) = self.explain_new_proposal() {
             return explanation;
         }
@@ -39,7 +40,18 @@ impl<V: Decree> Game<V> {
             }
             _ => String::new(),
         };
-        crash_note + &self.describe_next_step(next_command)
+        crash_note + &self.drop_note() + &self.describe_next_step(next_command)
+    }
+
+    /// Returns a sentence, with a trailing space, if all that the last command did was to drop a message. Without it,
+    /// the description of the next message would seem to be about the dropped one.
+    fn drop_note(&self) -> String {
+        match (self.observer.moved_messages.as_slice(), self.effects.as_slice()) {
+            ([Moved { from, to, text, is_lost: true, .. }], [_]) => {
+                format!("{from}'s {} to {to} is lost. ", message_kind(text))
+            }
+            _ => String::new(),
+        }
     }
 
     /// Describes `next_command` in the light of the cluster's current state.

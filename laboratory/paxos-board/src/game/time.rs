@@ -134,6 +134,8 @@ impl<V: Decree> Game<V> {
             has_client: narrator.is_some(),
             is_correct: narrator.is_some_and(|narrator| narrator.is_correct),
             lagging_nodes: self.lagging_nodes(),
+            backs_off_while_unreachable: self.kind.name == "raft"
+                && narrator.is_some_and(|narrator| !narrator.has_receipts),
             state: self.cluster_state(),
         }
     }

@@ -288,7 +288,7 @@ fn the_script_records_the_whole_run_with_its_times_and_settings() {
     assert_eq!((&response.view.time, &response.view.messages), (&run.view.time, &run.view.messages));
     assert!(response.view.time.is_some_and(|time| time.timing == run.timing));
     let announces_new_leader = |line: &String| line.contains(" leads in ") && !line.contains("n1");
-    assert!(replay_in_world("multi", &run.script).iter().any(announces_new_leader));
+    assert!(replay_in_world(&run.script).iter().any(announces_new_leader));
 
     // Playing the recorded commands from the start leads to the same view.
     let mut replay = Replay::new(OFFER);

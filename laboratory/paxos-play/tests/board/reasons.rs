@@ -36,8 +36,10 @@ fn every_reason_given_for_a_log_is_true() {
     let ignored_probes = "protocol raft\nnodes 3\ndisk at-once\nloopback at-once\nrequest n1 campaign\nstabilize\n\
                   request n1 propose a\ndeliver n1 n2\nfire n3 Election\nduplicate n3 n2\ndeliver n3 n1\n\
                   fire n2 Suspicion\ndeliver n3 n2";
+    let receipts = "protocol raft\nnodes 3\ndisk at-once\nloopback at-once\noption receipts 1\nrequest n1 campaign\n\
+                    stabilize";
 
-    let inline_scripts = [reconfiguration, new_voters, early_read, ignored_probes].map(str::to_owned);
+    let inline_scripts = [reconfiguration, new_voters, early_read, ignored_probes, receipts].map(str::to_owned);
     let scripts = fresh_clusters.chain(mutant_scripts).chain(small_scripts).chain(inline_scripts);
 
     let mut checked_patterns = BTreeSet::new();

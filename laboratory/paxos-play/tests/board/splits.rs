@@ -9,6 +9,9 @@ use paxos_board::{Moment, Timing};
 
 use crate::clock::ClockedRun;
 
+/// The protocol and option of the page's running Raft clusters.
+const RAFT_WITH_RECEIPTS: &str = "raft\noption receipts 1";
+
 impl ClockedRun {
     /// Cuts every link between the nodes in `side`, such as `n1 n2`, and the other nodes, using one command per link.
     fn partition(&mut self, side: &str) {
@@ -75,7 +78,7 @@ fn partition_times(node_count: usize) -> impl Iterator<Item = u32> {
 
 #[test]
 fn the_timeline_is_accurate_whenever_the_leader_is_cut_off() {
-    let cases = [("multi", 3, "n1"), ("multi", 5, "n1 n2"), ("raft", 3, "n1"), ("raft", 5, "n1 n2")];
+    let cases = [("multi", 3, "n1"), ("multi", 5, "n1 n2"), (RAFT_WITH_RECEIPTS, 3, "n1"), ("raft", 5, "n1 n2")];
     for (protocol, node_count, side) in cases {
         let mut leader_overlaps = 0;
         let mut lost_commands = 0;
@@ -125,7 +128,7 @@ fn the_timeline_is_accurate_whenever_the_leader_is_cut_off() {
                 ["were too few", "so it skips A"].map(|phrase| timeline.matches(phrase).count());
             assert!(matches!((lost_count, skipped_count), (1, 0) | (0, 1)), "{timeline}");
             lost_commands += lost_count;
-            leader_overlaps += check_announced_leaders(&run, protocol);
+            leader_overlaps += check_announced_leaders(&run);
         }
 
         assert!(leader_overlaps > 0 && lost_commands > 0, "{protocol} never had two leaders, or never lost a vote");
@@ -134,13 +137,13 @@ fn the_timeline_is_accurate_whenever_the_leader_is_cut_off() {
 
 /// Asserts that the timeline announces the same leaders as the output of `paxos run`. Returns how many times a leader
 /// started serving while another still considered itself the leader.
-fn check_announced_leaders(run: &ClockedRun, protocol: &str) -> usize {
+fn check_announced_leaders(run: &ClockedRun) -> usize {
     let mut elected_leaders = Vec::new();
     let mut won_ballots = BTreeSet::new();
     let mut current_leaders = BTreeSet::new();
     let mut overlaps = 0;
 
-    for line in crate::replay_in_world(protocol, &run.script) {
+    for line in crate::replay_in_world(&run.script) {
         match line.split_whitespace().collect::<Vec<_>>()[..] {
             [_, node, "→", ref rest @ ..] => {
                 // Only a leader sends these messages, so the first one in a ballot shows who has won it.
@@ -358,6 +361,30 @@ fn similar_entries_are_merged_and_lagging_followers_are_named() {
 
     run.apply("heal");
     assert!(run.clock().status.contains("n1 and n2 must still catch up"), "{}", run.clock().status);
+}
+
+/// Without receipts, a Raft leader backs off while a follower is unreachable. Real nodes and the page's running
+/// clusters use receipts, but older links don't.
+#[test]
+fn the_status_predicts_how_long_a_replaced_leader_takes_to_catch_up() {
+    for (protocol, forecast, expected_heartbeats) in [
+        ("multi", "several heartbeats", 1..=5),
+        (RAFT_WITH_RECEIPTS, "several heartbeats", 1..=5),
+        ("raft", "dozens of heartbeats", 24..=70),
+    ] {
+        let mut run = ClockedRun::with_leader(protocol, 3);
+        run.wait(261);
+        run.partition("n1");
+        run.wait(2_400 - 261);
+        run.apply("heal");
+        assert!(run.clock().status.contains(forecast), "{protocol}: {}", run.clock().status);
+
+        let heartbeats = (1..100).find(|_| {
+            run.wait(50);
+            !run.clock().status.contains("must still catch up")
+        });
+        assert!(heartbeats.is_some_and(|count| expected_heartbeats.contains(&count)), "{protocol}: {heartbeats:?}");
+    }
 }
 
 #[test]
