@@ -88,8 +88,10 @@ impl<V: Decree> Game<V> {
 
         let mut observer = Observer::new(world.setting(), voters, kind, P::HAS_OWNERS, P::PROMISES_EACH_SLOT);
         if let Some(narrator) = &mut observer.narrator {
+            let is_enabled = |option: &str| header.options.get(option).is_some_and(|value| *value != 0);
             narrator.nodes_execute = execution_hooks.is_some();
-            narrator.has_leases = header.options.get("leases").is_some_and(|leases| *leases != 0);
+            narrator.has_leases = is_enabled("leases");
+            narrator.has_receipts = is_enabled("receipts");
         }
 
         let offers_membership_changes = header.options.contains_key("members");

@@ -21,7 +21,6 @@ use crate::{
     connectivity::Link,
     kind::Kind,
     narrator::Narrator,
-    phrases::list_nodes,
     proposers::{ExplainedProposal, Inference, Proposers},
 };
 
@@ -326,13 +325,8 @@ impl<V: Decree> Observer<V> {
 
         let vote_evidence = match best_ballot {
             Some((_, Votes { chosen_position: Some(_), .. })) => return self.explain_losing_votes(node, slot, value),
-            Some((proposal, Votes { voters, last_vote_position, .. })) => {
-                let ballot = self.kind.format_ballot(proposal.ballot);
-                let text = format!("Only {} voted for {value} in {ballot}.", list_nodes(*voters));
-                let text = text + &self.describe_voters(slot);
-                Evidence { at: *last_vote_position, ..self.evidence(*voters, text) }
-            }
-            None => self.evidence(NodeSet::EMPTY, format!("No node has voted for {value}.")),
+            Some((proposal, votes)) => self.too_few_votes_evidence(proposal, votes),
+            None => self.evidence(NodeSet::EMPTY, format!("No node has voted for {value}{}.", self.slot_suffix(slot))),
         };
 
         let facts = [learned_evidence(self), vote_evidence];

@@ -64,5 +64,7 @@ function logPreset(displayName, protocol, nodeCount) {
  * @param {number} nodeCount
  */
 function scriptHeader(protocol, nodeCount) {
-  return `protocol ${protocol}\nnodes ${nodeCount}\ndisk at-once\nloopback at-once\n`;
+  // Real nodes use receipts. Without them, a Raft leader can take dozens of heartbeats to resume after a partition.
+  const options = protocol === "raft" ? "option receipts 1\n" : "";
+  return `protocol ${protocol}\nnodes ${nodeCount}\ndisk at-once\nloopback at-once\n${options}`;
 }

@@ -155,10 +155,10 @@ macro_rules! files {
 /// The page's static files, each as its URL path, content type and content.
 const FILES: &[(&str, &str, &str)] = files! {
     "text/javascript": "address.js" "background.js" "banner.js" "basic-lessons.js" "client.js" "clock-lessons.js"
-        "clock.js" "cluster.js" "controls.js" "diagram.js" "dom.js" "envelopes.js" "goals.js" "guide.js"
-        "invariants.js" "keyboard.js" "layout.js" "lessons.js" "log-lessons.js" "main.js" "membership-lesson.js"
-        "motion.js" "new-run.js" "outcomes.js" "panels.js" "partition-lesson.js" "presets.js" "program.js" "ring.js"
-        "run.js" "search.js" "sharing.js" "slots.js" "splitter.js" "steps.js" "storage.js" "task.js" "timeline.js"
-        "tutor.js" "values.js" "view.js";
+        "clock.js" "cluster.js" "controls.js" "diagram.js" "dom.js" "envelopes.js" "goals.js" "guide.js" "history.js"
+        "invariants.js" "keyboard.js" "layout.js" "lesson-menu.js" "lessons.js" "log-lessons.js" "main.js"
+        "membership-lesson.js" "motion.js" "mouse.js" "new-run.js" "outcomes.js" "panels.js" "partition-lesson.js"
+        "presets.js" "program.js" "progress.js" "refusal.js" "ring.js" "run.js" "script.js" "search.js" "sharing.js"
+        "slots.js" "splitter.js" "steps.js" "storage.js" "task.js" "timeline.js" "tutor.js" "values.js" "view.js";
     "text/css": "style.css";
 };
