@@ -141,6 +141,11 @@ impl<V: Decree> Board for Game<V> {
 
         self.observer.start_command(self.position() + 1);
         let (transcript, violated) = self.cluster.replay(&script, &self.checked_invariants, &mut self.observer)?;
+        for node in self.cluster.setting().quorums.members() {
+            if let Some(ballot) = self.cluster.leader_ballot(node) {
+                self.observer.note_leader(node, ballot);
+            }
+        }
         if let Some(narrator) = &mut self.observer.narrator {
             let leaders = self.observer.nodes.keys().filter(|node| self.cluster.leader_ballot(**node).is_some());
             narrator.finish_command(leaders.copied().collect(), &self.observer.voters, self.observer.position);
@@ -172,7 +177,7 @@ impl<V: Decree> Board for Game<V> {
         View {
             question: chosen.as_ref().map(|chosen| chosen_question(&self.observer, chosen)),
             chosen,
-            refused: self.observer.proposers.refused_ballots.iter().cloned().collect(),
+            events: self.observer.journal.events.clone(),
             time: self.clock.as_ref().map(Clock::view),
             drawing: if is_long { String::new() } else { self.cluster.diagram(&violated) },
             ends: self.diagram_heights.clone(),

@@ -4,6 +4,7 @@
 //! A *position* identifies a command by its place in the script, counting from 1.
 
 mod events;
+mod journal;
 mod losing_votes;
 mod sentences;
 
@@ -22,9 +23,11 @@ use crate::{
     kind::Kind,
     narrator::Narrator,
     proposers::{ExplainedProposal, Inference, Proposers},
+    view::EventKind,
 };
 
 pub(crate) use events::MessageTracker;
+use journal::Journal;
 use losing_votes::LosingVotes;
 
 /// A value that a protocol can choose and the page can display.
@@ -88,6 +91,7 @@ pub(crate) struct Observer<V> {
     /// The slot of a proposed membership change, until some node learns that slot.
     pub(crate) proposed_change: Option<Slot>,
     pub(crate) losing_votes: LosingVotes,
+    pub(crate) journal: Journal,
     /// What the proposers know in a single-decree protocol.
     pub(crate) proposers: Proposers,
     /// Explains the nodes' actions. It exists only for a leader-based log without a store on top.
@@ -177,6 +181,7 @@ impl<V: Decree> Observer<V> {
             lost_disks: NodeSet::EMPTY,
             proposed_change: None,
             losing_votes: LosingVotes::default(),
+            journal: Journal::default(),
             proposers: Proposers::default(),
             narrator: (kind.has_leader() && !kind.is_store).then(|| Narrator::new(kind, setting.loopback)),
             moved_messages: Vec::new(),
@@ -361,6 +366,7 @@ impl<V: Decree> Observer<V> {
     /// Records a vote and updates which proposals are chosen.
     fn on_vote(&mut self, node: NodeId, slot: Slot, ballot: Ballot, value: V) {
         self.on_commitment(node, slot, ballot, "voted in");
+        self.note(node, EventKind::Voted, Some(&value), Some(ballot));
 
         let proposal = Proposal { slot, ballot, value };
         let votes = self.votes.entry(proposal.clone()).or_default();
@@ -373,14 +379,17 @@ impl<V: Decree> Observer<V> {
         let affected_votes =
             self.votes.range_mut(proposal..).take_while(|(later, _)| affected_slots.contains(&later.slot));
 
-        let mut is_any_chosen = false;
+        let mut newly_chosen = Vec::new();
         for (proposal, votes) in affected_votes {
             let is_quorum = self.voters.is_quorum(proposal.slot, proposal.ballot, votes.voters);
+            if is_quorum && votes.chosen_position.is_none() {
+                newly_chosen.push(proposal.clone());
+            }
             votes.chosen_position = is_quorum.then(|| votes.chosen_position.unwrap_or(self.position));
-            is_any_chosen |= is_quorum;
         }
 
-        if is_any_chosen {
+        for Proposal { ballot, value, .. } in newly_chosen {
+            self.note(node, EventKind::Chosen, Some(&value), Some(ballot));
             let cost_so_far = Cost { delays: self.node_mut(node).chain_length, ..self.cost };
             self.cost_until_chosen.get_or_insert(cost_so_far);
         }

@@ -3,10 +3,12 @@
 //!
 //! A *position* identifies a command by its place in the script, counting from 1.
 
+mod event;
 mod time;
 
 use serde::Serialize;
 
+pub use event::{Event, EventBallot, EventKind};
 pub use time::{Countdown, Moment, Outage, Time, Timing, Trip};
 
 /// Everything that the page shows about the cluster after the last command.
@@ -45,8 +47,8 @@ pub struct View {
     pub cost_until_chosen: Option<Cost>,
     /// The cost up to the point when the first node learned a value, or `None` if no node has.
     pub cost_until_learned: Option<Cost>,
-    /// For a single-decree protocol, the ballots in which some node refused to vote.
-    pub refused: Vec<String>,
+    /// The run's events, oldest first. In a very long run, the later ones are omitted.
+    pub events: Vec<Event>,
     /// The messages that the last command delivered or dropped.
     pub moved: Vec<Moved>,
     /// The effects of the last command, as `cargo paxos run` prints them.

@@ -1,13 +1,16 @@
 // The first eight lessons, which introduce the rules of Paxos. In most of them, the student reaches a goal by
 // delivering messages and crashing nodes. `lessons.js` documents the fields.
 
-import { checkChosen, checkCollision, checkLivelock, checkLostWrite, checkRecovery, checkViolation } from "./goals.js";
 import { twoChosen } from "./outcomes.js";
+import { GOALS } from "./task-goals.js";
 
 /** @import { Quiz, Task } from "./lessons.js" */
 
 /** A cluster that syncs every write immediately, so that the student only decides when messages arrive. */
 export const BASIC_HEADER = "protocol basic\nnodes 3\ndisk at-once\nloopback at-once\n";
+
+/** The menu groups lessons by topic, so lessons 7 and 8 share one to keep it in numerical order. */
+const BEYOND_BASIC_PAXOS = "Beyond Basic Paxos";
 
 /** @type {Task} */
 const FIRST_PROPOSAL = {
@@ -28,7 +31,7 @@ deliver n2 n1 Promise
 # n1 has already voted for blue. Watch what changes when n2 votes too.
 deliver n1 n2 Accept`,
   requiresGuess: true,
-  checkGoal: checkChosen,
+  checklist: GOALS.valueChosen,
   rule:
     "A majority has voted for the same value in the same ballot. From that moment the value is chosen, " +
     "even if no node has counted the votes yet.",
@@ -37,7 +40,7 @@ deliver n1 n2 Accept`,
 /** @type {Task} */
 const PROPOSER_CRASHES = {
   title: "The proposer crashes",
-  needs: "steps propose deliver crash",
+  needs: "steps propose deliver crash restart Retry",
   page: "keep-the-value",
   goal:
     "Let n1 propose blue and crash. Then have another node propose a different value." +
@@ -59,10 +62,10 @@ deliver n3 n2 Prepare
 deliver n2 n3 Promise
 deliver n3 n2 Accept
 deliver n2 n3 Accepted`,
-  checkGoal: checkRecovery,
+  checklist: GOALS.valueSurvives,
   rule:
-    "A promise reported a vote for blue, so the next proposer proposed blue instead of its own value. It had to, " +
-    "because blue might already have been chosen.",
+    "blue outlived its proposer. A later proposer gives up its own value when it hears that blue is chosen, " +
+    "and also when the highest vote in its promises is for blue, because blue might then already have been chosen.",
 };
 
 /** @type {Quiz} */
@@ -154,7 +157,7 @@ deliver n3 n1 Promise b2.1
 fire n2 Retry
 deliver n2 n3 Prepare b2.2
 deliver n1 n3 Accept b2.1`,
-  checkGoal: checkLivelock,
+  checklist: GOALS.proposersBlocked,
   rule:
     "Each time, a node refused to vote because it had already promised a higher ballot. If this goes on, " +
     "it is a livelock: Paxos stays safe, but without a backoff or a leader it may never choose a value.",
@@ -176,7 +179,7 @@ sync n1
 deliver n1 n2 Prepare
 # n2 has written its promise but hasn't synced or sent it yet.
 crash n2`,
-  checkGoal: checkLostWrite,
+  checklist: GOALS.promiseLost,
   rule:
     "n2 lost a record, but no other node relies on it. " +
     "A node sends a promise or a vote only after syncing it to disk, " +
@@ -211,7 +214,7 @@ crash n3
 restart n3
 # n3 has forgotten its promise, so it votes in the lower ballot.
 deliver n1 n3 Accept b1.1 a`,
-  checkGoal: checkViolation,
+  checklist: GOALS.twoValuesChosen,
   rule:
     "A node replied before its state was on disk, and then lost that state in a crash. " +
     "Another node still relied on the reply, so two different values were chosen.",
@@ -220,10 +223,11 @@ deliver n1 n3 Accept b1.1 a`,
 /** @type {Task} */
 const NEW_LEADER = {
   title: "A new leader finishes old work",
-  needs: "steps propose deliver campaign crash finish",
+  topic: BEYOND_BASIC_PAXOS,
+  needs: "steps propose deliver campaign crash restart finish",
   page: "holes",
   goal:
-    "The nodes now replicate a log. Let the leader n1 propose blue and crash. " +
+    "The nodes now replicate a log. Elect n1, and let it propose blue and crash. " +
     "Elect another node and let it learn blue.",
   hint:
     "It is enough for one other node to vote for blue. " +
@@ -240,15 +244,16 @@ deliver n2 n3 Prepare
 # This promise makes n2 the leader. It proposes the value of its own earlier vote again.
 deliver n3 n2 Promise
 stabilize`,
-  checkGoal: checkRecovery,
+  checklist: GOALS.workFinished,
   rule:
-    "The new leader found a vote for blue in the promises and proposed blue again in its own ballot. " +
-    "It does this for every slot with a reported vote, because the value may already have been chosen.",
+    "blue outlived its leader. Unless a new leader hears that a slot is decided, it proposes the highest vote " +
+    "that its promises report for that slot again, because the value may already have been chosen.",
 };
 
 /** @type {Task} */
 const FAST_COLLISION = {
   title: "A collision in Fast Paxos",
+  topic: BEYOND_BASIC_PAXOS,
   needs: "steps propose deliver Retry finish",
   page: "fast",
   goal:
@@ -267,13 +272,11 @@ deliver n2 n1 Accepted
 # n3's vote for red reveals the collision to n1. Watch what it proposes, and in which ballot.
 deliver n3 n1 Accepted
 deliver n1 n2 Accept b0.1
-deliver n1 n3 Accept b0.1
-deliver n2 n1 Accepted b0.1
-deliver n3 n1 Accepted b0.1`,
-  checkGoal: checkCollision,
+deliver n1 n3 Accept b0.1`,
+  checklist: GOALS.collisionResolved,
   rule:
     "Two values received votes in the fast ballot, and neither reached a quorum. To recover, " +
-    "a node picked one of the reported values and proposed it in a higher ballot, which allows only one proposal.",
+    "a node collected the votes and proposed a value in a higher ballot, which allows only one proposal.",
 };
 
 export const BASIC_LESSONS = [

@@ -27,7 +27,7 @@ const OUTAGE_LENGTH = {
   title: "How long is the service down?",
   topic: "Failure detection",
   page: "fail-over",
-  goal: "The leader n1 has just crashed, but no node knows yet. Set the timeout and delay, then predict.",
+  goal: "The leader n1 has just crashed, but no node knows yet. Keep the timeout above two round trips, then predict.",
   hint:
     "A node can only detect the crash because the heartbeats stop. It then needs one round trip for its probe, " +
     "which asks whether the others have lost the leader too, one for the election and one for a command.",
@@ -60,9 +60,10 @@ const OUTAGE_LENGTH = {
   ],
   endTime: (time) => time.outages[0]?.ended ?? FAILOVER_TIMEOUT_MS,
   outcome: describeFailover,
-  checkSettings(time) {
-    const wasSmooth = outageDuration(time) <= expectedOutage(time.timing).max && time.elections <= 2;
-    return wasSmooth ? null : "Some elections failed. Try a timeout that is longer than two round trips.";
+  checkSettings({ timing }) {
+    const twoRoundTrips = 4 * timing.delay;
+    if (timing.timeout > twoRoundTrips) return null;
+    return `Now make the timeout longer than two round trips, which take ${twoRoundTrips} ms.`;
   },
   rule:
     "A crashed node sends nothing, so the others must wait for a timeout to detect the failure. " +
@@ -97,12 +98,10 @@ const SHORT_TIMEOUT = {
   ],
   endTime: () => OBSERVATION_MS,
   outcome: (time, view) => `${describeElections(time)} ${describeDowntime(time, view)}`,
-  checkSettings({ timing, needless }) {
-    if (needless > 1) return null;
-
+  checkSettings({ timing }) {
     const roundTrip = 2 * timing.delay;
-    if (timing.timeout >= roundTrip) return `Now make the timeout shorter than the round trip of ${roundTrip} ms.`;
-    return "Now find settings that cause needless elections, such as a 100 ms timeout and a 60 ms delay.";
+    if (timing.timeout < roundTrip) return null;
+    return `Now make the timeout shorter than the round trip of ${roundTrip} ms.`;
   },
   rule:
     "A node can't tell a slow reply from a failure, so a timeout that is too short hurts availability, " +

@@ -63,6 +63,18 @@ export function renderExplanation(answer) {
 }
 
 /**
+ * When nothing more will happen on its own, the program's hint suggests controls such as the clock. Call this to
+ * replace that hint if a lesson hides controls.
+ * @param {Answer} answer
+ */
+export function replaceIdleHint({ guide, problem, view, at }) {
+  const explainsViolation = view.invariants.some((light) => light.broken_by === at);
+  if (guide.next !== null || problem !== null || explainsViolation) return;
+
+  setText("hint", "No message can be delivered. Click a node to see what it can do.");
+}
+
+/**
  * Shows the script's last comment above the next command. Before the first step, it also shows the introduction.
  * @param {Answer} answer
  */

@@ -47,7 +47,7 @@
  * @property {Light[]} invariants
  * @property {Question | null} question
  * @property {Chosen[] | null} chosen
- * @property {string[]} refused The ballots in which a node refused to vote.
+ * @property {RunEvent[]} events Empty in a partial answer.
  * @property {Moved[]} moved
  * @property {Cost | null} cost
  * @property {Cost | null} cost_until_chosen
@@ -60,6 +60,23 @@
  * @property {Time | null} time
  * @property {string} drawing The space-time diagram, in SVG.
  * @property {number[]} ends For each command, the vertical offset in the diagram at which its effects end.
+ */
+
+/**
+ * Something that happened at one node. `paxos-board/src/view/event.rs` explains each kind.
+ * @typedef {object} RunEvent
+ * @property {number} at The position of the command that caused it.
+ * @property {string} node
+ * @property {"asked" | "elected" | "proposed" | "voted" | "refused" | "chosen" | "learned" | "wrote_promise" | "synced"
+ *   | "lost_promise" | "crashed" | "restarted"} kind
+ * @property {string | null} value
+ * @property {Ballot | null} ballot
+ * @property {Ballot | null} promised For a refusal, the higher ballot that the node had promised.
+ */
+
+/**
+ * A ballot. The fast ballot has no owner.
+ * @typedef {{ round: number, owner: string | null }} Ballot
  */
 
 /**

@@ -667,6 +667,42 @@ testPage("after a lesson, another run plays by itself", FIRST_LESSON, async (pag
 });
 
 /**
+ * Gives a script command with the page's controls.
+ * @param {Page} page
+ * @param {string} command
+ */
+async function takeStep(page, command) {
+  const [verb, node, ...rest] = command.split(" ");
+  if (verb === "stabilize") {
+    await page.click("Finish");
+  } else if (verb === "deliver") {
+    const [to, ...message] = rest;
+    const isMessage = `(it) => it.ariaLabel.startsWith("Deliver ${message.join(" ")} ") && it.ariaLabel.includes(" from ${node} to ${to}:")`;
+    await page.value(`[...document.querySelectorAll("#network button[aria-label]")].find(${isMessage}).click()`);
+  } else if (rest[0] === "propose") {
+    await selectNode(page, node);
+    await page.value(`document.querySelector('[aria-label="Value for ${node}"]').value = "${rest[1]}"`);
+    await page.click(`Ask ${node} to propose this value`);
+  } else if (verb === "request") {
+    await clickAtNode(page, `Ask ${node} to lead`);
+  } else {
+    const label = { fire: `${rest[0]} timer fires`, sync: "Sync the disk", crash: "Crash", restart: "Restart" }[verb];
+    await clickAtNode(page, `${label}: ${node}`);
+  }
+}
+
+/**
+ * @param {Page} page
+ * @param {string[]} commands The first steps of a run.
+ */
+async function takeSteps(page, commands) {
+  for (const [index, command] of commands.entries()) {
+    await takeStep(page, command);
+    await page.until(isAt(index + 1));
+  }
+}
+
+/**
  * Solves these lessons, the first of which is open.
  * @param {Page} page
  * @param {number} from
@@ -676,18 +712,13 @@ async function solve(page, from, to) {
   for (const [index, lesson] of [...LESSONS.entries()].slice(from, to)) {
     const { title, solution = "", requiresGuess } = lesson;
     await page.until(isInLesson(title));
-    const steps = solution.split("\n").filter((line) => line !== "" && !line.startsWith("#")).length;
     if ("questions" in lesson) await predict(page, lesson);
-    else {
-      await page.click("Show a solution");
-      await page.until(`document.getElementById("where").textContent === "0 of ${steps}"`);
-    }
-    for (let step = 1; step <= steps; step += 1) {
+    for (const [step, command] of commandsOf(`\n\n${solution}`).entries()) {
       if (requiresGuess) await page.click("Yes");
       assert.ok(await page.value(`!${goal}.startsWith("✓")`), `${title}: the goal is reached only at the end`);
 
-      await page.press("ArrowRight");
-      await page.until(isAt(step));
+      await takeStep(page, command);
+      await page.until(isAt(step + 1));
     }
     if (requiresGuess) {
       assert.ok(await page.value(`!${goal}.startsWith("✓")`), `${title}: the question comes first`);
@@ -758,31 +789,78 @@ testPage("only a right answer about this moment reaches a goal", hash(BASIC_HEAD
   assert.equal(await page.value(`${goal}.startsWith("✓")`), false, "the answer was about an earlier run");
 });
 
-testPage("a lesson is not solved without its goal, and says what is missing", FIRST_LESSON, async (page) => {
-  const retries = ["n1", "n2", "n1", "n1", "n2", "n1", "n1", "n2", "n1", "n1", "n2", "n1"].map(
-    (node) => `Retry timer fires: ${node}`,
-  );
-  for (const [title, buttons, lacks] of /** @type {[string, string[], string][]} */ ([
-    [
-      "Two proposers block each other",
-      ["Ask n1 to propose this value", "Ask n2 to propose this value", ...retries],
-      "Votes were refused in 0 of 3 ballots.",
-    ],
-    [
-      "A collision in Fast Paxos",
-      ["Ask n1 to propose this value", "Retry timer fires: n1", "Finish"],
-      "All votes in the fast ballot b0.0 are for the same value.",
-    ],
-  ])) {
-    await page.click("Lessons");
-    await page.click(title);
-    await page.until(`${goal}.startsWith(${JSON.stringify(title)}) && ${isAt(0)}`);
-    for (const [index, button] of buttons.entries()) {
-      await clickAtNode(page, button);
-      await page.until(isAt(index + 1));
-    }
-    assert.equal(await page.value(`document.getElementById("after").textContent`), lacks);
+const ticks = `[...document.querySelectorAll("#checklist [role=img]")].map((it) => it.textContent).join("")`;
+const visibleText = `document.body.innerText`;
+
+testPage("a task's checklist fills in, and empties again if a condition is undone", "#lesson-5", async (page) => {
+  for (const [index, [command, expected]] of [
+    ["request n2 propose red", "○○"],
+    ["crash n2", "○○"],
+    ["restart n2", "○○"],
+    ["request n1 propose blue", "○○"],
+    ["sync n1", "○○"],
+    ["deliver n1 n2 Prepare", "✓○"],
+    ["sync n2", "○○"],
+    ["request n2 propose red", "○○"],
+    ["sync n2", "✓○"],
+    ["crash n2", "✓✓"],
+  ].entries()) {
+    await takeStep(page, command);
+    await page.until(isAt(index + 1));
+    assert.equal(await page.value(`${goal}.startsWith("✓")`), expected === "✓✓", command);
+    assert.equal(await page.value(ticks), expected, command);
   }
+});
+
+testPage("a task says to go back only once it is lost", "#lesson-2", async (page) => {
+  await takeSteps(page, [
+    "request n1 propose blue",
+    "crash n1",
+    "request n3 propose green",
+    "deliver n3 n2 Prepare",
+    "deliver n2 n3 Promise",
+  ]);
+  assert.doesNotMatch(await page.value(visibleText), /go back/i);
+
+  await takeStep(page, "deliver n3 n2 Accept");
+  await page.until(isAt(6));
+  assert.match(await page.value(goal), /✗ green is chosen, so blue never will be. Go back/);
+});
+
+testPage("a task at a standstill names no hidden control", "#lesson-7", async (page) => {
+  await takeSteps(page, ["request n1 propose blue"]);
+  assert.doesNotMatch(await page.value(visibleText), /run the clock|go back/i);
+  assert.match(await page.value(visibleText), /elect n1 first/);
+
+  await page.value(`document.getElementById("all").click()`);
+  assert.match(await page.value(hint), /run the clock/);
+});
+
+testPage("watching a solution doesn't finish the lesson", "#lesson-5", async (page) => {
+  await page.click("Show a solution");
+  await page.until(`document.getElementById("where").textContent === "0 of 4"`);
+  await page.press("Shift+ArrowDown");
+  await page.until(isAt(4));
+  assert.match(await page.value(goal), /^The solution has reached the goal/);
+
+  await page.leave("location.reload()");
+  await page.until(`${goal}.startsWith("The solution has reached the goal")`);
+  await page.click("Lessons");
+  assert.match(await page.value(visibleText), /Lessons: 0 of 18 done/);
+
+  await page.click("Close");
+  await page.click("Try it yourself");
+  await page.until(`document.getElementById("where").textContent === "0 of 0"`);
+  await takeSteps(page, commandsOf(`\n\n${LESSONS[4].solution}`));
+  assert.match(await page.value(goal), /^✓ Goal reached/);
+});
+
+testPage("the menu lists the lessons in numerical order", FIRST_LESSON, async (page) => {
+  await page.click("Lessons");
+  assert.deepEqual(
+    await page.value(`[...document.querySelectorAll(".lessons li")].map((it) => it.value)`),
+    LESSONS.map((_, index) => index + 1),
+  );
 });
 
 testPage(
@@ -1482,6 +1560,8 @@ testPage(
       "Try other settings",
     );
     await dragSlider(page, "timeout", 30);
+    await dragSlider(page, "delay", 5);
+    await predict(["several", "no"], /^Your prediction.*shorter than the round trip of 10 ms/, "Try other settings");
     await dragSlider(page, "delay", 100);
     await predict(
       ["none", "no"],

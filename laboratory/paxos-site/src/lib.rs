@@ -159,6 +159,7 @@ const FILES: &[(&str, &str, &str)] = files! {
         "invariants.js" "keyboard.js" "layout.js" "lesson-menu.js" "lessons.js" "log-lessons.js" "main.js"
         "membership-lesson.js" "motion.js" "mouse.js" "new-run.js" "outcomes.js" "panels.js" "partition-lesson.js"
         "presets.js" "program.js" "progress.js" "refusal.js" "ring.js" "run.js" "script.js" "search.js" "sharing.js"
-        "slots.js" "splitter.js" "steps.js" "storage.js" "task.js" "timeline.js" "tutor.js" "values.js" "view.js";
+        "slots.js" "splitter.js" "steps.js" "storage.js" "task-goals.js" "task.js" "timeline.js" "tutor.js" "values.js"
+        "view.js";
     "text/css": "style.css";
 };
