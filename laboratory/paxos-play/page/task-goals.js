@@ -25,7 +25,11 @@ const N1_CRASHES = {
 /** @type {Goal} */
 const VALUE_SURVIVES = {
   conditions: [
-    { text: "Only n1 is asked to propose blue", isMetBy: (event) => isBlue(event, "asked") && event.node === "n1" },
+    {
+      text: "Only n1 is asked to propose blue",
+      isMetBy: (event) => isBlue(event, "asked") && event.node === "n1",
+      isUndoneBy: sharesBlue,
+    },
     N1_CRASHES,
     {
       text: "Another node is asked to propose another value",
@@ -79,16 +83,18 @@ const PROMISE_LOST = {
   ],
 };
 
+const MAX_STEPS_TO_VIOLATION = 12;
+
 /** @type {Goal} */
 const TWO_VALUES_CHOSEN = {
   conditions: [
     { text: "A value is chosen", isMetBy: ({ kind }) => kind === "chosen" },
     {
-      text: "A different value is chosen",
+      text: `A different value is chosen within ${MAX_STEPS_TO_VIOLATION} steps of the start`,
       isMetBy: ({ kind, value }, [first]) => kind === "chosen" && value !== first.value,
     },
   ],
-  maxSteps: 12,
+  maxSteps: MAX_STEPS_TO_VIOLATION,
 };
 
 /** @type {Goal} */
@@ -102,6 +108,7 @@ const WORK_FINISHED = {
     {
       text: "n1 proposes blue (no other node is asked to)",
       isMetBy: (event) => isBlue(event, "proposed") && event.node === "n1",
+      isUndoneBy: sharesBlue,
     },
     N1_CRASHES,
     {
@@ -160,10 +167,13 @@ export const GOALS = {
  * If another node is asked to propose blue, learning blue no longer shows that n1's value has survived.
  * @param {RunEvent} event
  */
+function sharesBlue(event) {
+  return isBlue(event, "asked") && event.node !== "n1";
+}
+
+/** @param {RunEvent} event */
 function lossIfBlueIsShared(event) {
-  return (
-    isBlue(event, "asked") && event.node !== "n1" && `${event.node} was asked to propose blue, but only n1 may be.`
-  );
+  return sharesBlue(event) && `${event.node} was asked to propose blue, but only n1 may be.`;
 }
 
 /** @param {View} view */

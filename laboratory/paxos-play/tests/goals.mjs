@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { Agent, request } from "node:http";
+import { request } from "node:http";
 import { createInterface } from "node:readline";
 import { json } from "node:stream/consumers";
 import { after, before, test } from "node:test";
@@ -22,7 +22,8 @@ import { LESSONS, commandsOf, lessonNumber } from "../page/lessons.js";
  * @typedef {{ command: string, view: View }} Step
  */
 
-const RUNS_PER_TASK = 2000;
+/** Each run costs a request to the unoptimised program, so only the long checks make thousands for every task. */
+const RUNS_PER_TASK = process.env.PAXOS_FULL ? 3000 : 500;
 const MAX_RUN_LENGTH = 30;
 const VALUES = ["blue", "red", "green"];
 
@@ -91,7 +92,6 @@ const STATEMENTS = {
 const CONTROL_WORDS = { restart: /restart/i, campaign: /to lead|elect/i, Retry: /retry/i, clock: /clock|timer/i };
 
 const TASKS = LESSONS.filter((lesson) => "solution" in lesson);
-const agent = new Agent({ keepAlive: true });
 /** @type {import("node:child_process").ChildProcess} */
 let program;
 let url = "";
@@ -103,7 +103,6 @@ before(async () => {
 });
 
 after(() => {
-  agent.destroy();
   program.kill("SIGINT");
 });
 
@@ -146,8 +145,7 @@ for (const task of TASKS) {
       check(run);
     }
 
-    console.log(lessonNumber(task), counts);
-    assert.ok(counts.reached >= 20 && counts.open >= 200, JSON.stringify(counts));
+    assert.ok(counts.reached >= 20 && counts.open >= 50, JSON.stringify(counts));
   });
 }
 
@@ -342,7 +340,7 @@ function ownerOf(ballot) {
 // ---- Playing ----
 
 /**
- * Picks one of the lesson's moves or, now and then, one that takes “Show all controls”.
+ * Picks one of the lesson's moves or, now and then, one that the lesson hides.
  * @param {Task} task
  * @param {View} view
  * @param {ReturnType<typeof seededRandom>} random
@@ -387,7 +385,7 @@ async function play(task, commands) {
  */
 async function extend(task, run, command) {
   const script = `${scriptOf(task, run)}${command}\n`;
-  const sent = request(`${url}ask`, { method: "POST", agent }).end(JSON.stringify({ show: { script, held: [] } }));
+  const sent = request(`${url}ask`, { method: "POST" }).end(JSON.stringify({ show: { script, held: [] } }));
   const [response] = await once(sent, "response");
   const { view, problem } = await json(response);
 

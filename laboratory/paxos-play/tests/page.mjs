@@ -713,6 +713,8 @@ async function solve(page, from, to) {
     const { title, solution = "", requiresGuess } = lesson;
     await page.until(isInLesson(title));
     if ("questions" in lesson) await predict(page, lesson);
+    // A quiz turns on the automatic delivery of heartbeats, which would add steps.
+    else await page.value(`document.getElementById("quiet").checked = false`);
     for (const [step, command] of commandsOf(`\n\n${solution}`).entries()) {
       if (requiresGuess) await page.click("Yes");
       assert.ok(await page.value(`!${goal}.startsWith("✓")`), `${title}: the goal is reached only at the end`);
