@@ -88,71 +88,11 @@ const STATEMENTS = {
   },
 };
 
-/** The words with which advice refers to a control, by the word in `needs` that shows the control. */
-const CONTROL_WORDS = { restart: /restart/i, campaign: /to lead|elect/i, Retry: /retry/i, clock: /clock|timer/i };
-
-const TASKS = LESSONS.filter((lesson) => "solution" in lesson);
-/** @type {import("node:child_process").ChildProcess} */
-let program;
-let url = "";
-
-before(async () => {
-  program = spawn(process.env.PLAY ?? "paxos-play", ["play", "--json"], { stdio: ["ignore", "pipe", "inherit"] });
-  const [line] = await once(createInterface({ input: program.stdout }), "line");
-  url = JSON.parse(line).url;
-});
-
-after(() => {
-  program.kill("SIGINT");
-});
-
-for (const task of TASKS) {
-  test(`lesson ${lessonNumber(task)} agrees with a second statement of its goal on random runs`, async () => {
-    const random = seededRandom(lessonNumber(task));
-    const solution = await play(task, commandsOf(`\n\n${task.solution}`));
-    assert.deepEqual(solution.map((_, index) => verdictOf(task, solution.slice(0, index + 1))).slice(-2), [
-      "open",
-      "reached",
-    ]);
-
-    // Blind runs would hardly ever reach a goal. Instead, each run adds a random move to an earlier one, which is drawn
-    // from a random level of progress, so that runs near the goal are as common as those near the start.
-    /** @type {Map<string, Step[][]>} */
-    const runsByLevel = new Map();
-    const seen = new Set();
-    const counts = { open: 0, reached: 0, lost: 0 };
-
-    const check = (/** @type {Step[]} */ run) => {
-      const verdict = verdictOf(task, run);
-      const script = scriptOf(task, run);
-      assert.equal(verdict, expectedVerdict(task, run), script);
-      checkAdvice(task, run);
-
-      seen.add(script);
-      counts[verdict] += 1;
-      const level = verdict === "open" ? `${progressOf(task, run).metCount} met` : verdict;
-      if (run.length <= MAX_RUN_LENGTH) runsByLevel.set(level, [...(runsByLevel.get(level) ?? []), run]);
-    };
-
-    solution.forEach((_, index) => check(solution.slice(0, index + 1)));
-    let run = solution.slice(0, 1);
-    while (seen.size < RUNS_PER_TASK) {
-      if (run.length > MAX_RUN_LENGTH || random.pick([true, false, false, false])) {
-        run = random.pick(random.pick([...runsByLevel.values()]));
-      }
-      const command = randomMove(task, run.at(-1).view, random);
-      run = await extend(task, run, command);
-      check(run);
-    }
-
-    assert.ok(counts.reached >= 20 && counts.open >= 50, JSON.stringify(counts));
-  });
-}
-
 const N1_IS_ELECTED = "request n1 campaign; stabilize";
 const N1_ASKS_FOR_VOTES = "request n1 propose blue; deliver n1 n2 Prepare; deliver n2 n1 Promise";
 
-for (const [number, expected, name, commands] of [
+/** Runs that are easy to misjudge, each with its lesson and verdict. The random runs also branch off from them. */
+const EXAMPLES = [
   [5, "open", "a crash loses another kind of record", "request n2 propose red; crash n2"],
   [
     5,
@@ -208,7 +148,114 @@ for (const [number, expected, name, commands] of [
     `${N1_IS_ELECTED}; request n1 propose red; stabilize; request n1 propose blue; deliver n1 n2 Accept; crash n1;
      request n2 campaign; stabilize`,
   ],
-]) {
+  [
+    2,
+    "open",
+    "n1 restarts",
+    `${N1_ASKS_FOR_VOTES}; deliver n1 n2 Accept; deliver n2 n1 Accepted; crash n1; restart n1;
+     request n3 propose green; deliver n1 n3 Learn`,
+  ],
+  [
+    8,
+    "lost",
+    "all fast votes are for one value",
+    `request n1 propose a; deliver n1 n2 Accept; fire n1 Retry; deliver n1 n2 Prepare; deliver n1 n3 Prepare;
+     deliver n2 n1 Promise; deliver n3 n1 Promise; deliver n1 n2 Accept b1.1; deliver n1 n3 Accept b1.1`,
+  ],
+  [
+    7,
+    "open",
+    "a node is elected after it has learned blue",
+    `${N1_IS_ELECTED}; request n1 propose blue; deliver n1 n2 Accept; request n2 campaign; deliver n2 n3 Prepare;
+     deliver n3 n2 Promise; deliver n2 n3 Accept; deliver n3 n2 Accepted; crash n1; crash n2; restart n2;
+     request n2 campaign; deliver n2 n3 Prepare; deliver n3 n2 Promise`,
+  ],
+  [
+    7,
+    "reached",
+    "the second new leader finishes the work",
+    `${N1_IS_ELECTED}; request n1 propose blue; deliver n1 n2 Accept; request n2 campaign; deliver n2 n3 Prepare;
+     deliver n3 n2 Promise; deliver n2 n3 Accept; crash n1; request n3 campaign; deliver n3 n2 Prepare;
+     deliver n2 n3 Promise; deliver n3 n2 Accept; deliver n2 n3 Accepted; fire n3 Heartbeat`,
+  ],
+  [
+    7,
+    "lost",
+    "the new leader only passes on what it knew",
+    `${N1_IS_ELECTED}; request n1 propose blue; deliver n1 n2 Accept; deliver n2 n1 Accepted; fire n1 Heartbeat;
+     deliver n1 n2 Heartbeat; crash n1; request n2 campaign; stabilize; fire n2 Heartbeat; stabilize`,
+  ],
+];
+
+/** The words with which advice refers to a control, by the word in `needs` that shows the control. */
+const CONTROL_WORDS = { restart: /restart/i, campaign: /to lead|elect/i, Retry: /retry/i, clock: /clock|timer/i };
+
+const TASKS = LESSONS.filter((lesson) => "solution" in lesson);
+/** @type {import("node:child_process").ChildProcess} */
+let program;
+let url = "";
+
+before(async () => {
+  program = spawn(process.env.PLAY ?? "paxos-play", ["play", "--json"], { stdio: ["ignore", "pipe", "inherit"] });
+  const [line] = await once(createInterface({ input: program.stdout }), "line");
+  url = JSON.parse(line).url;
+});
+
+after(() => {
+  program.kill("SIGINT");
+});
+
+for (const task of TASKS) {
+  test(`lesson ${lessonNumber(task)} agrees with a second statement of its goal on random runs`, async () => {
+    const random = seededRandom(lessonNumber(task));
+    const solution = await play(task, commandsOf(`\n\n${task.solution}`));
+    assert.deepEqual(solution.map((_, index) => verdictOf(task, solution.slice(0, index + 1))).slice(-2), [
+      "open",
+      "reached",
+    ]);
+
+    // Blind runs would hardly ever reach a goal. Instead, each run adds a random move to an earlier one, which is drawn
+    // from a random level of progress, so that runs near the goal are as common as those near the start.
+    /** @type {Map<string, Step[][]>} */
+    const runsByLevel = new Map();
+    const seen = new Set();
+    const counts = { open: 0, reached: 0, lost: 0 };
+
+    const check = (/** @type {Step[]} */ run) => {
+      const verdict = verdictOf(task, run);
+      const script = scriptOf(task, run);
+      assert.equal(verdict, expectedVerdict(task, run), script);
+      checkAdvice(task, run);
+
+      seen.add(script);
+      counts[verdict] += 1;
+      const level = verdict === "open" ? `${progressOf(task, run).metCount} met` : verdict;
+      if (run.length <= MAX_RUN_LENGTH) runsByLevel.set(level, [...(runsByLevel.get(level) ?? []), run]);
+    };
+
+    const startingRuns = [solution];
+    for (const [number, , , commands] of EXAMPLES) {
+      // Finish can do so much in one step that the second statement of a single-decree goal can't tell the order.
+      const isTooCoarse = commands.includes("stabilize") && !task.script.includes("multi");
+      if (number === lessonNumber(task) && !isTooCoarse) startingRuns.push(await play(task, commands.split(/;\s+/)));
+    }
+    for (const start of startingRuns) start.forEach((_, index) => check(start.slice(0, index + 1)));
+
+    let run = solution.slice(0, 1);
+    while (seen.size < RUNS_PER_TASK) {
+      if (run.length > MAX_RUN_LENGTH || verdictOf(task, run) !== "open" || random.pick([true, false, false, false])) {
+        run = random.pick(random.pick([...runsByLevel.values()]));
+      }
+      const command = randomMove(task, run.at(-1).view, random);
+      run = await extend(task, run, command);
+      check(run);
+    }
+
+    assert.ok(counts.reached >= 20 && counts.open >= 50, JSON.stringify(counts));
+  });
+}
+
+for (const [number, expected, name, commands] of EXAMPLES) {
   test(`lesson ${number} is ${expected} if ${name}`, async () => {
     const task = LESSONS[number - 1];
     assert.equal(verdictOf(task, await play(task, commands.split(/;\s+/))), expected);
