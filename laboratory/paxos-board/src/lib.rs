@@ -44,6 +44,7 @@ pub use offer::{Offer, ScriptLines, Search};
 pub use phrases::unsynced_suffix;
 pub use replay::{Answer, Replay, Tick, Ticked};
 pub use view::{
-    Action, Call, Caller, Cell, Chosen, Client, Column, Cost, Countdown, Envelope, Evidence, Guide, Light, Member,
-    Moment, Moved, Outage, Question, Record, Request, Rule, Side, Step, Table, Time, Timing, Trip, View, Voted,
+    Action, Call, Caller, Cell, Chosen, Client, Column, Cost, Countdown, Envelope, Event, EventBallot, EventKind,
+    Evidence, Guide, Light, Member, Moment, Moved, Outage, Question, Record, Request, Rule, Side, Step, Table, Time,
+    Timing, Trip, View, Voted,
 };

@@ -1,7 +1,7 @@
 //! Tracks what each proposer knows in a single-decree protocol. The hints use this to explain why a proposer picks a
 //! particular value, and what it is still waiting for.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use paxos_messages::{Ballot, Fact};
 use paxos_process::{NodeId, NodeSet};
@@ -14,8 +14,6 @@ use crate::phrases::list_nodes;
 pub(crate) struct Proposers {
     pub(crate) last_request: Option<ProposeRequest>,
     pub(crate) last_proposal: Option<ExplainedProposal>,
-    /// The ballots in which some node has refused to vote, formatted for display.
-    pub(crate) refused_ballots: BTreeSet<String>,
     /// The value that each node has been asked to propose, until it learns the result or crashes.
     requested_values: BTreeMap<NodeId, String>,
     /// Each node's current ballot, until it learns the result or crashes.

@@ -46,8 +46,8 @@ export function showTask(tutor, task, answer, guessResult) {
  */
 export function solutionButton({ page }, { script, solution, title }) {
   return button("Show a solution", async () => {
-    await page.openRun(`${script}# ${SOLUTION_MARK}\n${solution}`, { at: 0, lesson: title });
-    page.showMessage("One possible solution is loaded. Step through it, or press Play.");
+    const isOpened = await page.openRun(`${script}# ${SOLUTION_MARK}\n${solution}`, { at: 0, lesson: title });
+    if (isOpened) page.showMessage("One possible solution is loaded. Step through it, or press Play.");
   });
 }
 

@@ -4,7 +4,7 @@
 import { button, showBanner } from "./banner.js";
 import { collapsible } from "./controls.js";
 import { byId, el, inputById, selectById, setChildren, setEnabled } from "./dom.js";
-import { askQuestion, clearQuestion } from "./guide.js";
+import { askQuestion, clearQuestion, replaceIdleHint } from "./guide.js";
 import { markFinished } from "./lesson-menu.js";
 import { LESSONS, commandsOf, lessonNumber, scriptOf } from "./lessons.js";
 import { isInBook } from "./program.js";
@@ -102,6 +102,7 @@ export class Tutor {
     this.updateControls(lesson);
     if (!answer.isPartial) setChildren(byId("help"), lesson && this.hintPanel(lesson));
     if (!lesson) return false;
+    if (this.neededControls !== null) replaceIdleHint(answer);
 
     if ("solution" in lesson) return showTask(this, lesson, answer, guessResult);
 

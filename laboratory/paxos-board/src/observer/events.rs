@@ -48,6 +48,7 @@ impl<V: Decree> Observer<V> {
         tracker: &mut MessageTracker<P::Message>,
     ) {
         tracker.diagram.see(happening);
+        self.note_happening(happening);
         if let Some(narrator) = &mut self.narrator {
             narrator.observe(happening, &self.voters, self.position);
         }
@@ -55,7 +56,7 @@ impl<V: Decree> Observer<V> {
         let was_writing = std::mem::replace(&mut self.is_writing, matches!(happening, Happening::Wrote(..)));
         match happening {
             Happening::Sent(packet) => {
-                let chain_length = self.on_sent(packet, P::phase(&packet.message));
+                let chain_length = self.on_sent(packet);
                 tracker.chain_lengths.entry(packet.clone()).or_default().push_back(chain_length);
             }
             Happening::Duplicated(_) => tracker.is_duplicating = true,
@@ -138,18 +139,10 @@ impl<V: Decree> Observer<V> {
 
     /// Counts a sent message, and returns the length of the longest causal chain that ends with it. A node's messages
     /// to itself are free.
-    fn on_sent(&mut self, packet: &Packet<impl Display>, phase: Phase) -> usize {
+    fn on_sent(&mut self, packet: &Packet<impl Display>) -> usize {
         let is_loopback = packet.from == packet.to;
         self.cost.messages += usize::from(!is_loopback);
-        let chain_length = self.node_mut(packet.from).chain_length + usize::from(!is_loopback);
-
-        // Remember the ballot if this message is a refusal to vote.
-        if !self.kind.has_slots() && phase == Phase::Decide {
-            let text = packet.message.to_string();
-            let ballot = text.strip_prefix("Refused ").and_then(|rest| rest.split(' ').next());
-            self.proposers.refused_ballots.extend(ballot.map(str::to_owned));
-        }
-        chain_length
+        self.node_mut(packet.from).chain_length + usize::from(!is_loopback)
     }
 
     /// Adds a delivered or lost message to those that the page animates.
