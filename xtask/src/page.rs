@@ -56,7 +56,8 @@ fn test_in_browser(root: &Path, play_dir: &Path, bundled_page: Option<&Path>) ->
 
     // Point the tests at the binary and the bundled page that were just built.
     let mut node = Command::new("node");
-    node.args(["--test", "tests/page.mjs", "tests/essay.mjs"])
+    node.arg("--test")
+        .args(TEST_FILES.map(|name| format!("tests/{name}.mjs")))
         .env("PLAY", root.join("target/debug/paxos-play"))
         .current_dir(play_dir);
     match bundled_page {
@@ -68,6 +69,9 @@ fn test_in_browser(root: &Path, play_dir: &Path, bundled_page: Option<&Path>) ->
 
     execute(&mut node).context("the browser tests failed (see their output above)")
 }
+
+/// The tests that don't need the book.
+const TEST_FILES: [&str; 6] = ["page", "state", "narration", "goals", "essay", "essay-verdicts"];
 
 /// The directories whose scripts ESLint and Prettier check.
 const SCRIPT_DIRS: [&str; 4] =
