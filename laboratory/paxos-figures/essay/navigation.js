@@ -144,16 +144,11 @@ export function followUrl() {
 }
 
 export function goForward() {
-  if (!isAtEndOfScene()) {
+  if (isAtEndOfScene()) {
+    enterScene(reader.sceneIndex + 1);
+  } else {
     showScreen(currentScreenIndex() + 1);
-    return;
   }
-
-  // An unfinished scene continues where the reader left it, and a finished one can be read again.
-  enterScene(reader.sceneIndex + 1);
-  const run = currentRun();
-  const hasOpenTask = run && !replay(run, currentProgress().path).state.isSolved;
-  if (isAtEndOfScene() && !hasOpenTask) showScreen(0);
 }
 
 /** Undoes the last move or pick. If there is none, goes to the previous screen. */

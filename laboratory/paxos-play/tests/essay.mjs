@@ -440,6 +440,15 @@ for (const file of ["invent.html", "invent.zh.html"]) {
       for (let press = 0; press < 60 && (await page.value(TITLE)) !== scenes[5].title; press += 1)
         await page.value(RIGHT);
       assert.deepEqual(await page.value(SCREEN), places[5], "Next leads into the unfinished scene");
+
+      // A scene's last screen is a place too.
+      for (let press = 0; press < 60 && (await page.value(TITLE)) === scenes[5].title; press += 1) {
+        places[5] = await page.value(SCREEN);
+        await page.value(RIGHT);
+      }
+      await move(clickScene(4), 4);
+      await move(RIGHT, 5);
+      assert.deepEqual(await page.value(SCREEN), places[5], "Next leads to the last screen of a finished scene");
     }));
 
   test(`starting ${file} again erases everything, and starting a scene again only that scene`, () =>
