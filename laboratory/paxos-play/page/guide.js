@@ -4,6 +4,18 @@ import { byId, el, pluralise, setChildren, setText } from "./dom.js";
 
 /** @import { Answer, Question } from "./types.js" */
 
+/** The words with which the program's hint suggests each control. */
+const SUGGESTIONS = [
+  { control: "clock", words: /run the clock/ },
+  { control: "propose", words: /a request|ask it to propose|Try to get/ },
+  { control: "campaign", words: /ask a voter to lead/ },
+  { control: "crash", words: /^Crash/ },
+  { control: "restart", words: /restart /i },
+  { control: "heal", words: /heal the link/ },
+  { control: "Retry", words: /Retry timer/ },
+  { control: "Heartbeat", words: /Heartbeat timer/ },
+];
+
 const MAX_VISIBLE_REASONS = 4;
 const MAX_VISIBLE_EFFECTS = 4;
 
@@ -63,15 +75,22 @@ export function renderExplanation(answer) {
 }
 
 /**
- * When nothing more will happen on its own, the program's hint suggests controls such as the clock. Call this to
- * replace that hint if a lesson hides controls.
+ * When nothing more will happen on its own, the program's hint suggests controls such as the clock. Call this to leave
+ * out the suggestions that need a control which the lesson hides.
  * @param {Answer} answer
+ * @param {string[]} shownControls
  */
-export function replaceIdleHint({ guide, problem, view, at }) {
+export function replaceIdleHint({ guide, problem, view, at }, shownControls) {
   const explainsViolation = view.invariants.some((light) => light.broken_by === at);
   if (guide.next !== null || problem !== null || explainsViolation) return;
 
-  setText("hint", "No message can be delivered. Click a node to see what it can do.");
+  const hiddenSuggestions = SUGGESTIONS.filter(({ control }) => !shownControls.includes(control));
+  const sentences = guide.hint.split(". ");
+  const kept = sentences.filter((sentence) => !hiddenSuggestions.some(({ words }) => words.test(sentence)));
+  if (kept.length === sentences.length) return;
+
+  if (shownControls.includes("propose")) kept.push("Click a node to see what it can do");
+  setText("hint", kept.map((sentence) => (sentence.endsWith(".") ? sentence : `${sentence}.`)).join(" "));
 }
 
 /**

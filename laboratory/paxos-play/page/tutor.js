@@ -102,7 +102,7 @@ export class Tutor {
     this.updateControls(lesson);
     if (!answer.isPartial) setChildren(byId("help"), lesson && this.hintPanel(lesson));
     if (!lesson) return false;
-    if (this.neededControls !== null) replaceIdleHint(answer);
+    if (this.neededControls !== null) replaceIdleHint(answer, this.neededControls);
 
     if ("solution" in lesson) return showTask(this, lesson, answer, guessResult);
 
