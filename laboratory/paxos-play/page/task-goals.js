@@ -103,14 +103,15 @@ const WORK_FINISHED = {
     {
       text: "n1 is elected",
       isMetBy: ({ kind, node }) => kind === "elected" && node === "n1",
-      advise: () => "Only a leader can propose, so elect n1 first: ask it to lead, and deliver the messages.",
+      advise: adviseIfN1IsNotLeader,
     },
     {
       text: "n1 proposes blue (no other node is asked to)",
       isMetBy: (event) => isBlue(event, "proposed") && event.node === "n1",
       isUndoneBy: sharesBlue,
+      advise: adviseIfN1IsNotLeader,
     },
-    N1_CRASHES,
+    { ...N1_CRASHES, advise: (view) => adviseIfBlueIsStranded(view) && adviseIfN1IsNotLeader(view) },
     {
       text: "Another node is elected",
       isMetBy: ({ kind, node }) => kind === "elected" && node !== "n1",
@@ -181,6 +182,11 @@ function adviseIfBlueIsStranded({ events, messages }) {
   const hasOtherVote = events.some((event) => isBlue(event, "voted") && event.node !== "n1");
   const mayStillVote = messages.some(({ from, phase }) => from === "n1" && phase === "propose");
   return !hasOtherVote && !mayStillVote && "No other node has voted for blue. You can restart n1 and let it try again.";
+}
+
+/** @param {View} view */
+function adviseIfN1IsNotLeader({ nodes: [n1] }) {
+  return !isLeader(n1) && "Only a leader can propose, so elect n1 first: ask it to lead, and deliver the messages.";
 }
 
 /** @param {View} view */
