@@ -227,7 +227,6 @@ function leaveRun() {
  */
 function execute(command) {
   if (clock.isRunning) {
-    run.updateProgress(NO_PICKS);
     executeWithClock([command]);
   } else {
     stopPlayback();
@@ -240,6 +239,7 @@ function execute(command) {
  * @param {string[]} commands
  */
 function executeWithClock(commands) {
+  run.updateProgress(NO_PICKS);
   cluster.select(null);
   clock.enqueue(commands);
 }

@@ -165,7 +165,10 @@ export class Run {
       return deliversHeartbeats ? { quiet: body } : { show: body };
     };
     const onSuccess = () => {
-      if (!this.isAtEnd) this.history.push();
+      if (!this.isAtEnd) {
+        this.history.push();
+        this.progress = { ...this.progress, isCredited: false }; // the new branch has to earn its own tick
+      }
       this.progress = { ...this.progress, ...progressChanges };
     };
     return this.send(buildRequest, { discardOnProblem: true, onSuccess });

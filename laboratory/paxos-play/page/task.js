@@ -66,7 +66,7 @@ function showProgress(tutor, task, answer, guessResult) {
 
   const { conditions } = task.checklist;
   const progress = measureProgress(task.checklist, answer.view.events, answer.at);
-  const isWithheld = task.requiresGuess && !guessResult;
+  const isWithheld = task.requiresGuess && !guessResult && !tutor.progress.isCredited;
   const metCount = Math.min(progress.metCount, conditions.length - (isWithheld ? 1 : 0));
   const list = checklist(conditions, metCount);
 

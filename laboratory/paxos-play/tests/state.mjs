@@ -349,6 +349,17 @@ testPage("Back and Forward move between lessons that start from the same run", "
   assert.ok(await page.value(says("goal", LESSONS[1].title)));
 });
 
+testPage("lesson 1 stays finished across a reload, although the guess isn't stored", "#lesson-1", async (page) => {
+  await page.value(`location.hash = ${JSON.stringify(linkToEnd(LESSONS[0].script + LESSONS[0].solution))}`);
+  await page.value(`history.replaceState({ lesson: ${JSON.stringify(LESSONS[0].title)} }, "")`);
+  await reload(page);
+  await click(page, "Yes");
+  await page.until(says("goal", "Goal reached"));
+
+  await reload(page);
+  assert.ok(await page.value(says("goal", "Goal reached")));
+});
+
 testPage("a quiz keeps its answers across a reload, Back and Forward", QUIZ_LINK, async (page) => {
   await click(page, rightPick(0));
   await reload(page);
