@@ -102,9 +102,15 @@ impl Archive {
             return;
         }
 
+        let has_same_options = saved_results.options_without_selectors() == results.options_without_selectors();
         for point in &mut results.points {
             let saved = find_saved(point);
             point.runs = saved.map(|saved| saved.runs.clone()).unwrap_or_default();
+            // Results with other options are about to be moved aside. If some points kept extra runs from them, no
+            // command could reproduce the new results.
+            if let Some(requested) = point.requested_seeds.as_ref().filter(|_| !has_same_options) {
+                point.runs.retain(|run| requested.contains(&run.seed));
+            }
             // Which trials run depends on the settings that the user specified, even if the points are the same.
             if let Some(saved) = saved.filter(|_| has_same_overrides) {
                 point.gains.clone_from(&saved.gains);
@@ -226,7 +232,7 @@ impl Results {
 
         self.program == earlier.program
             && self.backend == earlier.backend
-            && without_selectors(&self.options) == without_selectors(&earlier.options)
+            && self.options_without_selectors() == earlier.options_without_selectors()
             && self.points.iter().all(is_consistent)
     }
 
@@ -242,7 +248,6 @@ impl Results {
         };
         let keeps_seeds = has_quick_seeds(self) && has_quick_seeds(&earlier);
 
-        let initial_run_count = self.runs().count();
         let (same_protocols, other_protocols): (Vec<_>, Vec<_>) =
             earlier.points.into_iter().partition(|point| self.has_protocol_of(point));
 
@@ -256,38 +261,10 @@ impl Results {
         }
         self.points.extend(other_protocols);
 
-        if !keeps_seeds {
-            let max_runs = self.points.iter().map(|point| point.runs.len() as u64).max();
-            self.seeds = self.seeds.max(max_runs.unwrap_or(0));
-        }
+        let max_runs = self.points.iter().map(|point| point.runs.len() as u64).max().unwrap_or(0);
+        self.seeds = self.seeds.max(if keeps_seeds { earlier.seeds } else { max_runs });
         self.whole |= earlier.whole;
-        if self.runs().count() > initial_run_count {
-            self.options = self.options_to_reproduce(keeps_seeds);
-        }
     }
-
-    /// Returns the command-line options that reproduce all these runs.
-    fn options_to_reproduce(&self, has_default_seeds: bool) -> String {
-        let protocol_names: Vec<_> =
-            self.distinct_by(|cell| cell.contender.name).map(|cell| cell.contender.name).collect();
-        let seeds = || self.runs().map(|run| run.seed);
-        let min_seed = seeds().min().unwrap_or(0);
-        let max_seed = seeds().max().unwrap_or(0);
-
-        let protocols_option =
-            if self.whole { String::new() } else { format!(" --protocols {}", protocol_names.join(",")) };
-        let seed_option = if min_seed == 0 { String::new() } else { format!(" --seed {min_seed}") };
-        let run_count = max_seed + 1 - min_seed;
-        let runs_option = if has_default_seeds { String::new() } else { format!(" --runs {run_count}") };
-        format!("{}{protocols_option}{runs_option}{seed_option}", without_selectors(&self.options))
-    }
-}
-
-/// Removes the options that select protocols and seeds, leaving those that change what is measured.
-fn without_selectors(options: &str) -> String {
-    let selectors = ["protocols ", "runs ", "seed "];
-    let parts = options.split(" --").filter(|part| !selectors.iter().any(|name| part.starts_with(name)));
-    parts.collect::<Vec<_>>().join(" --")
 }
 
 /// Returns the first of `path_for(1)`, `path_for(2)`, … that doesn't exist yet.

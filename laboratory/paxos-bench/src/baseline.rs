@@ -2,9 +2,12 @@
 //!
 //! Each difference comes with a confidence interval and a verdict.
 
-use serde::Serialize;
+use std::collections::BTreeSet;
 
-use crate::{Experiment, Measured, statistics::statistic};
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use crate::{Experiment, Measured, results::build_id, statistics::statistic};
 
 /// The difference between a statistic's current value and its value in an earlier report.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
@@ -61,6 +64,50 @@ impl Change {
 /// earlier report has only one point for this protocol, that point is used. The result is empty if there is nothing to
 /// compare.
 pub fn changes(earlier: &Experiment, current: &Measured) -> Vec<Difference> {
+    let Some(baseline) = find_counterpart(earlier, current) else { return Vec::new() };
+
+    // If the user chose a different load, a change in throughput says nothing about the program.
+    let has_same_load = baseline.cell.setting.workload.arrivals == current.cell.setting.workload.arrivals;
+    let statistic_names = ["answered", "p50", "p99"].into_iter().filter(|name| has_same_load || *name != "answered");
+    statistic_names.map(|name| difference(name, baseline, current)).collect()
+}
+
+/// Returns the names of the settings in which a point differs from the counterpart that [`changes`] compares it with.
+pub fn differing_settings(earlier: &Experiment, current: &Measured) -> Vec<String> {
+    let Some(baseline) = find_counterpart(earlier, current) else { return Vec::new() };
+    let [before, now] = [baseline, current].map(|point| json!(point.cell.setting));
+
+    let mut names = Vec::new();
+    for name in differing_keys(&before, &now) {
+        if ["costs", "timing", "workload"].contains(&name) {
+            names.extend(differing_keys(&before[name], &now[name]).map(|field| format!("{name}.{field}")));
+        } else {
+            names.push(name.to_owned());
+        }
+    }
+    names
+}
+
+impl Experiment {
+    /// Returns the options that affect what was measured, which excludes the choice of protocols and seeds.
+    pub fn measuring_options(&self) -> String {
+        self.results.options_without_selectors().trim_start().to_owned()
+    }
+
+    /// Returns whether the running build of the program measured these results.
+    pub fn is_from_this_build(&self) -> bool {
+        self.results.program == build_id()
+    }
+}
+
+/// Returns the keys whose values differ between two JSON objects, including those that only one of them has.
+fn differing_keys<'a>(first: &'a Value, second: &'a Value) -> impl Iterator<Item = &'a str> {
+    let objects = [first, second].into_iter().filter_map(Value::as_object);
+    let keys: BTreeSet<&str> = objects.flat_map(|object| object.keys().map(String::as_str)).collect();
+    keys.into_iter().filter(move |key| first[key] != second[key])
+}
+
+fn find_counterpart<'a>(earlier: &'a Experiment, current: &Measured) -> Option<&'a Measured> {
     let is_candidate = |other: &&Measured| other.holds() && other.cell.contender.name == current.cell.contender.name;
     let candidates: Vec<&Measured> = earlier.results.points.iter().filter(is_candidate).collect();
 
@@ -71,13 +118,7 @@ pub fn changes(earlier: &Experiment, current: &Measured) -> Vec<Difference> {
         .find(|other| other.cell.setting == current.cell.setting)
         .or_else(|| candidates.iter().find(|other| has_same_name(other)))
         .or_else(|| candidates.first().filter(|_| candidates.len() == 1));
-
-    let Some(baseline) = counterpart.filter(|_| current.holds()) else { return Vec::new() };
-
-    // If the user chose a different load, a change in throughput says nothing about the program.
-    let has_same_load = baseline.cell.setting.workload.arrivals == current.cell.setting.workload.arrivals;
-    let statistic_names = ["answered", "p50", "p99"].into_iter().filter(|name| has_same_load || *name != "answered");
-    statistic_names.map(|name| difference(name, baseline, current)).collect()
+    counterpart.copied().filter(|_| current.holds())
 }
 
 /// Compares the statistic called `name` between two points.

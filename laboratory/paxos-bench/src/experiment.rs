@@ -2,6 +2,7 @@
 
 use crate::{
     Results, Scenario, Setting, Shown, Time,
+    command::{Reproduction, hash},
     results::build_id,
     scenario::{custom_figures, start_throughput_axes_at_zero},
     statistics::UNKNOWN_VALUE,
@@ -38,13 +39,15 @@ impl Experiment {
         }
 
         let mut experiment = Self { scenario, results, shown };
-        let notes = experiment.common_notes();
-        let Results { options, backend, whole: is_checkable, .. } = &experiment.results;
-        let has_default_options = ["", " --quick"].contains(&&**options) && !backend.is_real();
+        let reproduction = Reproduction::of(&experiment);
+        let mut notes = experiment.common_notes();
+        if !reproduction.is_exact {
+            notes.push("Some runs are missing. The command below also makes those, so its numbers may differ.".into());
+        }
+
+        let Results { backend, whole: is_checkable, .. } = &experiment.results;
         for figure in &mut experiment.shown.figures {
-            let (command, name) =
-                if has_default_options { ("reproduce", &*figure.name) } else { ("run", &*scenario.name) };
-            figure.command = format!("{} bench {command} {name}{options}", paxos_server::args::called());
+            figure.command = reproduction.commands_for_figure(&figure.name);
             figure.notes.extend(notes.clone());
             // The theoretical values assume the simulator's costs.
             if backend.is_real() && !scenario.for_real {
@@ -112,9 +115,6 @@ impl Experiment {
     pub fn fingerprint(&self) -> u64 {
         let cells = self.results.points.iter().map(|point| &point.cell);
         let points = cells.map(|cell| (cell.contender.name, &cell.panel, &cell.series, cell.x, &cell.setting));
-        let text = serde_json::to_string(&points.collect::<Vec<_>>()).expect("settings are plain data");
-
-        // The 64-bit FNV-1a hash.
-        text.bytes().fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3))
+        hash(&serde_json::to_string(&points.collect::<Vec<_>>()).expect("settings are plain data"))
     }
 }

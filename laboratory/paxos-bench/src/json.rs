@@ -31,7 +31,12 @@ fn point_to_json(point: &Measured, from_sending: bool) -> Value {
     let mut values = Map::new();
     let mut intervals = Map::new();
     for name in statistic_names {
-        let Some(estimate) = point.named(name, from_sending) else { continue };
+        let Some(estimate) = point.named(name, from_sending) else {
+            if point.holds() {
+                values.insert(name.to_owned(), Value::Null);
+            }
+            continue;
+        };
         values.insert(name.to_owned(), json!(estimate.value));
         if point.has_interval() {
             intervals.insert(name.to_owned(), json!([estimate.low, estimate.high]));
@@ -41,6 +46,7 @@ fn point_to_json(point: &Measured, from_sending: bool) -> Value {
     let cell = &point.cell;
     let mut region_means = Map::new();
     for (region, mean) in point.region_latencies() {
+        let mean = if from_sending { values["mean"].as_f64() } else { Some(mean) };
         region_means.insert(cell.setting.network.regions[region].clone(), json!(mean));
     }
 

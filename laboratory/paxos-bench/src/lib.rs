@@ -95,8 +95,10 @@ mod setup;
 mod warnings;
 
 // Tables, reports and output files.
+mod command;
 mod experiment;
 mod numbers;
+mod options;
 mod place;
 mod report;
 mod summary;
@@ -118,8 +120,9 @@ mod program;
 
 pub use archive::Archive;
 pub use backend::Backend;
-pub use baseline::{Change, Difference, changes};
+pub use baseline::{Change, Difference, changes, differing_settings};
 pub use cell::Cell;
+pub use command::rerun_name;
 pub use conditions::{Pulse, facts, facts_of};
 pub use contender::{Contender, contender, contenders, unlisted};
 pub use experiment::Experiment;
@@ -128,6 +131,7 @@ pub use flaw::Flaw;
 pub use input::{changed_points, changed_points_on};
 pub use machine::Machine;
 pub use network::{Network, Region};
+pub use options::format_option;
 pub use outcome::{Did, Operation, Outcome, Return, Storage, Traffic, Verdict};
 pub use own::OwnLog;
 pub use ownership::{check_replaceable, check_report_directory};

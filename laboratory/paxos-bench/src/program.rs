@@ -7,7 +7,7 @@ use paxos_server::{lines::on_stderr, tools::command_line::parse_or_exit};
 
 use crate::{
     Backend, Contender, Effort, Experiment, Measured, Pulse, Results, changed_points, check_report_directory,
-    contender, contenders, facts, report, scenario, scenarios, validity, write,
+    contender, contenders, facts, format_option, report, scenario, scenarios, validity, write,
 };
 
 /// Compare this program's protocols with others in the simulator, checking each run for correctness
@@ -134,8 +134,8 @@ impl Flags {
     fn options_to_reproduce(&self) -> String {
         let quick = self.quick.then(|| " --quick".to_owned());
         let runs = self.seeds.map(|seeds| format!(" --runs {seeds}"));
-        let schedule = self.schedule.as_ref().map(|file| format!(" --schedule {}", file.display()));
-        let changes = self.changes.iter().map(|change| format!(" --set '{change}'"));
+        let schedule = self.schedule.as_ref().map(|file| format_option("--schedule", &file.to_string_lossy()));
+        let changes = self.changes.iter().map(|change| format_option("--set", change));
 
         let options: String = [quick, runs, schedule].into_iter().flatten().chain(changes).collect();
         format!(" --protocols {}{options}", self.protocols.join(","))

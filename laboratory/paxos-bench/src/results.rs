@@ -18,8 +18,8 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Arrivals, Backend, Cell, Estimate, Fault, Metric, Run, Setting, Statistic, change::key_of,
-    memory::max_parallel_runs, statistics::estimate,
+    Arrivals, Backend, Cell, Estimate, Fault, Metric, Run, Setting, Statistic, memory::max_parallel_runs,
+    statistics::estimate,
 };
 
 /// A point of a scenario, together with its runs.
@@ -145,7 +145,7 @@ pub struct Results {
     pub seeds: u64,
     /// Whether the scenario runs in full and without overrides, so that its expected results can be checked.
     pub whole: bool,
-    /// The options of `paxos bench run` that reproduce these runs, each preceded by a space.
+    /// The options of the latest command that contributed to these results, each preceded by a space.
     pub options: String,
     /// All points, in the scenario's order.
     pub points: Vec<Measured>,
@@ -224,14 +224,7 @@ impl Results {
         }
 
         for Measured { cell, requested_seeds, .. } in &mut self.points {
-            // The summary ranks the thrifty variants only if the user has selected them.
-            let is_ranked = !self.whole || !cell.contender.is_thrifty();
-            let has_failover = cell.contender.protocol.has_leader()
-                && cell.setting.faults.iter().any(|(_, fault)| *fault == Fault::CrashLeader);
-            let has_loss = cell.setting.links.iter().any(|flaw| flaw.link.is_none() && flaw.loss() > 0.0);
-
-            if is_ranked && (has_failover || has_loss) {
-                let run_count = if has_failover { MIN_FAILOVER_RUNS } else { MIN_LOSSY_RUNS };
+            if let Some(run_count) = cell.min_quick_runs(self.whole) {
                 let end = requested_seeds.as_ref().map_or(0, |seeds| seeds.end).max(first_seed + run_count);
                 *requested_seeds = Some(first_seed..end);
             }
@@ -317,23 +310,6 @@ impl Results {
         self.has_option("--quick") && self.overrides().is_empty() && !self.backend.is_real()
     }
 
-    pub(crate) fn has_option(&self, option: &str) -> bool {
-        self.options.split(' ').any(|word| word == option)
-    }
-
-    /// Returns the options that overrode the scenario's settings, as the user typed them. Empty if there were none.
-    pub(crate) fn overrides(&self) -> String {
-        let override_flags = ["set ", "schedule ", "faults "]; // reports from version 0.3.0 use `--faults`
-        let overrides =
-            self.options.split(" --").filter(|part| override_flags.iter().any(|name| part.starts_with(name)));
-        overrides.map(|part| format!("--{part}")).collect::<Vec<_>>().join(" ")
-    }
-
-    /// Returns the keys of the settings that the user overrode.
-    pub(crate) fn overridden_keys(&self) -> Vec<&str> {
-        self.options.split(" --set '").skip(1).map(key_of).collect()
-    }
-
     /// Returns the results for one part of the scenario: the points whose [`Cell::panel`] is `name`.
     pub fn panel(&self, name: &str) -> Self {
         let mut part = self.clone();
@@ -380,6 +356,21 @@ impl Results {
         positions.sort_by(|(left_x, _), (right_x, _)| left_x.total_cmp(right_x));
         positions.dedup_by(|(left_x, _), (right_x, _)| left_x == right_x);
         positions
+    }
+}
+
+impl Cell {
+    /// Returns how many runs a `--quick` simulation gives this point if it is noisy. `is_whole` is true unless the user
+    /// selected the protocols.
+    pub(crate) fn min_quick_runs(&self, is_whole: bool) -> Option<u64> {
+        // The summary ranks the thrifty variants only if the user has selected them.
+        let is_ranked = !is_whole || !self.contender.is_thrifty();
+        let has_failover = self.contender.protocol.has_leader()
+            && self.setting.faults.iter().any(|(_, fault)| *fault == Fault::CrashLeader);
+        let has_loss = self.setting.links.iter().any(|flaw| flaw.link.is_none() && flaw.loss() > 0.0);
+
+        let run_count = if has_failover { MIN_FAILOVER_RUNS } else { MIN_LOSSY_RUNS };
+        (is_ranked && (has_failover || has_loss)).then_some(run_count)
     }
 }
 

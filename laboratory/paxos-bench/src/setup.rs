@@ -45,7 +45,7 @@ impl Results {
 
     /// Returns whether the user replaced the scenario's faults.
     pub(crate) fn has_user_faults(&self) -> bool {
-        self.options.contains(" --schedule ") || self.overridden_keys().contains(&"faults")
+        self.has_option("--schedule") || self.overridden_keys().contains(&"faults")
     }
 
     /// Returns the shortest list of names that matches exactly these rows.

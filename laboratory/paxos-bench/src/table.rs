@@ -2,16 +2,20 @@
 //! is a *point*: one protocol with one setting.
 
 use crate::{
-    Estimate, Experiment, Fault, Measured, Metric, Region, Run, median, numbers::group_digits, percentile_of,
+    Estimate, Experiment, Fault, Measured, Metric, Region, Run, mean_of, median, numbers::group_digits, percentile_of,
     scope::Scope, statistic, statistics::mean_in_region, warnings::Warning,
 };
 
 impl Measured {
     /// Computes the [`statistic`] called `name`, with its confidence interval. If `from_sending` is true, latency
-    /// percentiles are measured from the moment a request was sent.
+    /// is measured from the moment a request was sent. That latency isn't recorded by region, so its mean is `None` if
+    /// the clients are in several regions.
     pub fn named(&self, name: &str, from_sending: bool) -> Option<Estimate> {
         match name.strip_prefix('p').and_then(|percent| percent.parse().ok()) {
             Some(percent) if from_sending => self.estimate(&percentile_of(percent, |run| &run.from_sending)),
+            None if from_sending && name == "mean" => {
+                self.estimate(&mean_of(|run| &run.from_sending)).filter(|_| self.cell.setting.clients.len() == 1)
+            }
             _ => self.estimate(&*statistic(name)),
         }
     }
@@ -76,13 +80,14 @@ impl Experiment {
         lines.extend(self.results.setup());
         if from_sending {
             let note = "Latency is measured from the moment a request is sent, so it excludes the time spent waiting \
-                        for a free client.";
+                        for a free client. It isn't recorded by region, and any latencies in the warnings below \
+                        still include that time.";
             lines.push(note.into());
         }
 
         lines.push(String::new());
         lines.extend(self.header_and_rows(from_sending));
-        lines.extend(self.detail_lines());
+        lines.extend(self.detail_lines(from_sending));
 
         let shown_warnings: Vec<_> = self.results.warnings_in(Scope::Decisive).iter().map(Warning::in_full).collect();
         let hidden_count = self.warnings().iter().filter(|warning| !shown_warnings.contains(warning)).count();
@@ -119,7 +124,8 @@ impl Experiment {
 
     /// Returns the header and a row for each point, followed by its margins of error if it has any.
     fn header_and_rows(&self, from_sending: bool) -> Vec<String> {
-        let (statistics, headings): (Vec<_>, Vec<_>) = self.columns().into_iter().unzip();
+        let (statistics, headings): (Vec<_>, Vec<_>) =
+            self.columns().into_iter().filter(|(name, _)| !from_sending || *name != "mean").unzip();
 
         let mut rows = Vec::new();
         for point in &self.results.points {
@@ -151,7 +157,7 @@ impl Experiment {
     }
 
     /// Returns the extra lines for a scenario with overrides: the latency in each region, and the outage in each run.
-    fn detail_lines(&self) -> Vec<String> {
+    fn detail_lines(&self, from_sending: bool) -> Vec<String> {
         let mut lines = Vec::new();
         for point in self.results.points.iter().filter(|point| point.holds() && !self.changed().is_empty()) {
             let name = self.results.row_name(point);
@@ -162,7 +168,7 @@ impl Experiment {
                 .filter(|(_, mean)| !mean.is_nan())
                 .map(|(region, mean)| format!("{} {mean:.2}", network.name_of(*region)))
                 .collect();
-            if regions.len() > 1 {
+            if regions.len() > 1 && !from_sending {
                 lines.push(format!("Mean latency by region (ms) for {name}: {}", regions.join(", ")));
             }
 

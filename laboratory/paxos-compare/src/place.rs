@@ -4,12 +4,16 @@
 use std::{fs, path::Path, process::ExitCode};
 
 use anyhow::Context as _;
-use paxos_bench::{Placement, Region, RoundTrips, Selection, check_replaceable, placement_figure, placements};
+use paxos_bench::{
+    Placement, Region, RoundTrips, Selection, check_replaceable, format_option, placement_figure, placements,
+    rerun_name,
+};
 use paxos_quick::{
     checks::counted,
     flags::bench::Place,
     output::{called, invalid, on_stderr, say},
 };
+use paxos_server::args::quoted;
 use paxos_text::{MAX_TEXT, read_file};
 use serde_json::json;
 
@@ -54,12 +58,7 @@ pub(super) fn run(flags: &Place) -> anyhow::Result<ExitCode> {
     let region_names = |regions: &[Region]| regions.iter().map(|region| &*network.regions[*region]).collect::<Vec<_>>();
 
     let mut figure = placement_figure(contender, &ranking);
-    figure.command = format!("{} bench place {file} --protocol {}", called(), contender.name);
-    for (flag, locations) in [("--nodes-at", &flags.nodes), ("--clients-at", &flags.clients)] {
-        if !locations.is_empty() {
-            figure.command += &format!(" {flag} '{}'", locations.join(","));
-        }
-    }
+    figure.command = command_to_reproduce(flags, contender.name);
 
     let svg = if flags.bare { figure.bare_svg() } else { figure.svg() };
     fs::write(figure_file, svg).with_context(|| format!("cannot write {}", figure_file.display()))?;
@@ -91,6 +90,20 @@ pub(super) fn run(flags: &Place) -> anyhow::Result<ExitCode> {
         ));
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// Returns the command that draws the same figure in a file of its own.
+fn command_to_reproduce(flags: &Place, protocol: &str) -> String {
+    let file = flags.file.to_string_lossy();
+    let prefix = if file.starts_with('-') { "./" } else { "" };
+
+    let mut arguments = quoted(&format!("{prefix}{file}")) + &format_option("--protocol", protocol);
+    for (flag, locations) in [("--nodes-at", &flags.nodes), ("--clients-at", &flags.clients)] {
+        if !locations.is_empty() {
+            arguments += &format_option(flag, &locations.join(","));
+        }
+    }
+    format!("{} bench place {arguments} --out {}.svg", called(), rerun_name("place", &arguments))
 }
 
 /// Selects the locations of the nodes and the clients that the flags list.

@@ -10,7 +10,8 @@ use std::{
 use anyhow::Context as _;
 use clap::ValueEnum as _;
 use paxos_bench::{
-    Archive, Backend, Cell, Contender, Effort, Experiment, Processes, Results, Scenario, changed_points_on, scenarios,
+    Archive, Backend, Cell, Contender, Effort, Experiment, Processes, Results, Scenario, changed_points_on,
+    format_option, scenarios,
 };
 use paxos_quick::{
     flags::bench::{Environment, ScenarioOptions},
@@ -48,9 +49,9 @@ fn format_options(options: &ScenarioOptions, protocols: Option<&[&'static Conten
         ("--on", environment),
         ("--schedule", options.faults.as_ref().map(|file| file.display().to_string())),
     ];
-    let valued_options = valued_options.into_iter().filter_map(|(name, value)| Some(format!(" {name} {}", value?)));
+    let valued_options = valued_options.into_iter().filter_map(|(name, value)| Some(format_option(name, &value?)));
 
-    let overrides = options.changes.iter().map(|change| format!(" --set '{change}'"));
+    let overrides = options.changes.iter().map(|change| format_option("--set", change));
     let flags = [(options.quick, " --quick"), (options.not_durable, " --not-durable")];
     let flags = flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, name)| name.to_owned());
 

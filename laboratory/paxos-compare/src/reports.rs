@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use paxos_bench::{
     Archive, Claim, Difference, Experiment, Measured, Pulse, Shown, changes, check_report_directory, completion,
-    report, validity,
+    differing_settings, report, validity,
 };
 use paxos_quick::{
     flags::bench::ScenarioOptions,
@@ -151,6 +151,9 @@ impl Baseline {
         };
 
         say(format!("\nChange from the baseline in {path}, with 95% confidence intervals:"));
+        say(format!("  Baseline: {}", describe_measurement(earlier)));
+        say(format!("  Now:      {}", describe_measurement(experiment)));
+
         let results = &experiment.results;
         let name_width =
             results.points.iter().map(|point| results.row_name(point).chars().count()).fold(MIN_NAME_WIDTH, usize::max);
@@ -162,6 +165,10 @@ impl Baseline {
                 say(format!("  {row_name:name_width$} nothing to compare with"));
             }
 
+            let settings = differing_settings(earlier, point);
+            if !settings.is_empty() {
+                say(format!("  {row_name:name_width$} measured with different settings: {}", settings.join(", ")));
+            }
             for difference in differences {
                 let quantity = if difference.name == "answered" { "throughput" } else { difference.name };
                 say(format!("  {row_name:name_width$} {quantity:10} {}", describe_difference(&difference)));
@@ -169,11 +176,35 @@ impl Baseline {
         }
     }
 
+    /// Says how the baseline for `experiment` was measured, as JSON. Returns null if there is none for its scenario.
+    pub(super) fn measurement_as_json(&self, experiment: &Experiment) -> Value {
+        self.find_same_scenario(experiment).map_or(Value::Null, |earlier| {
+            json!({
+                "options": earlier.measuring_options(),
+                "where": earlier.results.backend.to_string(),
+                "same_build": earlier.is_from_this_build(),
+            })
+        })
+    }
+
+    /// Returns the names of the settings in which `point` differs from its counterpart in the baseline.
+    pub(super) fn differing_settings(&self, experiment: &Experiment, point: &Measured) -> Vec<String> {
+        self.find_same_scenario(experiment).map_or_else(Vec::new, |earlier| differing_settings(earlier, point))
+    }
+
     /// Returns the differences between `point` and its counterpart in the baseline, as JSON.
     pub(super) fn changes_as_json(&self, experiment: &Experiment, point: &Measured) -> Value {
         let differences = self.find_same_scenario(experiment).map_or_else(Vec::new, |earlier| changes(earlier, point));
         Value::Object(differences.iter().map(|difference| (difference.name.to_owned(), json!(difference))).collect())
     }
+}
+
+/// Says which build measured `experiment`, with which options, and where.
+fn describe_measurement(experiment: &Experiment) -> String {
+    let build = if experiment.is_from_this_build() { "this build" } else { "another build" };
+    let options = experiment.measuring_options();
+    let options = if options.is_empty() { "the default options" } else { &options };
+    format!("{build}, with {options}. {}", experiment.results.backend)
 }
 
 /// Formats both values, the change and the verdict, or says why there is no change to report.

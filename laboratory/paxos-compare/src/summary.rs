@@ -87,8 +87,10 @@ pub(super) fn exit_code(experiments: &[Experiment], conditions: &[Claim], was_in
 pub(super) fn to_json(experiment: &Experiment, from_sending: bool, baseline: Option<&Baseline>) -> Value {
     let mut json = experiment.to_json(from_sending);
     if let Some(baseline) = baseline {
+        json["baseline"] = baseline.measurement_as_json(experiment);
         for (index, point) in experiment.results.points.iter().enumerate() {
             json["points"][index]["baseline"] = baseline.changes_as_json(experiment, point);
+            json["points"][index]["differs_from_baseline"] = baseline.differing_settings(experiment, point).into();
         }
     }
     json

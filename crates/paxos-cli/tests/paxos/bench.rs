@@ -82,6 +82,12 @@ fn files_that_the_benchmark_did_not_write_are_left_alone() {
 }
 
 #[test]
+#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
+fn options_apply_to_every_output_or_are_rejected() {
+    run_transcript("bench_options");
+}
+
+#[test]
 fn impossible_settings_are_rejected_before_any_process_starts() {
     let unstartable = Processes { program: "no-program".into(), place: "no-place".into(), optimised: true };
     let error_for = |name: &str, setting: &Setting| {

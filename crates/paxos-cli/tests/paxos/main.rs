@@ -18,6 +18,7 @@ mod maelstrom;
 mod manual;
 mod notes;
 mod options;
+mod printed_commands;
 mod recorded_runs;
 mod stored_data;
 #[allow(dead_code)]

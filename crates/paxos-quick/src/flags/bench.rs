@@ -126,7 +126,8 @@ pub enum BenchCommand {
         scenario: String,
         /// Measure latency from when a request was sent, as many benchmarks do, instead of from when it was due. This
         /// hides the requests that fell due while no node was responding (coordinated omission). To see the effect,
-        /// try --scenario crash
+        /// try --scenario crash. Reports and baselines always measure from when a request was due, so this can't be
+        /// combined with --out or --baseline
         #[arg(long)]
         from_sending: bool,
         /// Also write a report to this directory, as `bench run` does
@@ -275,6 +276,13 @@ impl Bench {
         // Only `run` and `compare` have scenario options. The other subcommands are checked on the spot.
         let (options, scenarios) = match &self.command {
             BenchCommand::Run(Run { how: options, scenarios, .. }) => (options, scenarios.as_slice()),
+            BenchCommand::Compare { from_sending: true, out, how, .. } if out.is_some() || how.baseline.is_some() => {
+                let (option, output) = if out.is_some() { ("--out", "a report") } else { ("--baseline", "a baseline") };
+                return Err(format!(
+                    "cannot combine --from-sending with {option}: {output} measures latency from when a request was due\n\
+                     help: remove one of the two. A report's runs.csv has both latencies, such as p99 and from_sending_p99"
+                ));
+            }
             BenchCommand::Compare { how: options, scenario, .. } => (options, std::slice::from_ref(scenario)),
             BenchCommand::Reproduce { figure, .. } if uses_real_processes("figure", figure) => {
                 return Err(format!(
