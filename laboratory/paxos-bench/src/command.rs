@@ -8,9 +8,9 @@ use std::{collections::BTreeSet, ops::Range};
 
 use paxos_server::args::called;
 
-use crate::{Effort, Experiment, Measured, format_option};
+use crate::{Effort, Measured, Results, Scenario, format_option};
 
-/// The commands that reproduce the runs of an [`Experiment`].
+/// The commands that reproduce a scenario's runs.
 pub(crate) struct Reproduction {
     scenario_name: &'static str,
     /// The options of each `bench run` command.
@@ -22,15 +22,14 @@ pub(crate) struct Reproduction {
 }
 
 impl Reproduction {
-    pub(crate) fn of(experiment: &Experiment) -> Self {
-        let results = &experiment.results;
-        let mut planner = Planner::new(experiment);
+    pub(crate) fn of(scenario: &'static Scenario, results: &Results) -> Self {
+        let mut planner = Planner::new(scenario, results);
         let commands = planner.plan();
 
         let common_options = results.options_without_selectors();
         let options: Vec<_> = commands.iter().map(|command| common_options.clone() + &command.selectors()).collect();
         let is_default = !results.backend.is_real() && (options == [""] || options == [" --quick"]);
-        Self { scenario_name: &experiment.scenario.name, options, is_default, is_exact: !planner.adds_runs }
+        Self { scenario_name: &scenario.name, options, is_default, is_exact: !planner.adds_runs }
     }
 
     /// Returns the commands that draw the figure called `name` again, one per line.
@@ -85,7 +84,8 @@ impl Command {
 
 /// Chooses commands until they cover all the stored runs.
 struct Planner<'a> {
-    experiment: &'a Experiment,
+    scenario: &'a Scenario,
+    results: &'a Results,
     effort: Effort,
     /// The points that have runs. A point that failed is left out, because it stopped at an arbitrary run.
     points: Vec<Point<'a>>,
@@ -101,8 +101,7 @@ struct Point<'a> {
 }
 
 impl<'a> Planner<'a> {
-    fn new(experiment: &'a Experiment) -> Self {
-        let results = &experiment.results;
+    fn new(scenario: &'a Scenario, results: &'a Results) -> Self {
         let effort = if results.has_option("--quick") { Effort::Quick } else { Effort::Full };
 
         let with_runs = results.points.iter().filter(|point| point.missing.is_none() && !point.runs.is_empty());
@@ -110,11 +109,11 @@ impl<'a> Planner<'a> {
             let stored: BTreeSet<_> = measured.runs.iter().map(|run| run.seed).collect();
             Point { measured, uncovered: stored.clone(), stored }
         });
-        Self { experiment, effort, points: points.collect(), adds_runs: false }
+        Self { scenario, results, effort, points: points.collect(), adds_runs: false }
     }
 
     fn plan(&mut self) -> Vec<Command> {
-        let Experiment { scenario, results, .. } = self.experiment;
+        let Self { scenario, results, .. } = *self;
         let mut commands = Vec::new();
         let mut covered_protocols = BTreeSet::new();
 
@@ -210,11 +209,11 @@ impl<'a> Planner<'a> {
     }
 
     fn default_run_count(&self, point: &Measured, is_whole: bool) -> u64 {
-        let (quick_count, full_count) = self.experiment.scenario.seeds;
+        let (quick_count, full_count) = self.scenario.seeds;
         match self.effort {
             Effort::Full => full_count,
             Effort::Quick => match point.cell.min_quick_runs(is_whole) {
-                Some(count) if self.experiment.results.is_quick_simulation() => count.max(quick_count),
+                Some(count) if self.results.is_quick_simulation() => count.max(quick_count),
                 _ => quick_count,
             },
         }
@@ -222,7 +221,7 @@ impl<'a> Planner<'a> {
 
     /// Returns the seeds that the latest command requested for `protocol`.
     fn requested_seeds(&self, protocol: &str) -> Seeds {
-        let results = &self.experiment.results;
+        let results = self.results;
         let point = results.points.iter().find(|point| point.cell.contender.name == protocol);
         let point = point.expect("the protocol was taken from the points");
 

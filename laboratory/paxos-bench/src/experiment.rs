@@ -39,7 +39,7 @@ impl Experiment {
         }
 
         let mut experiment = Self { scenario, results, shown };
-        let reproduction = Reproduction::of(&experiment);
+        let reproduction = Reproduction::of(scenario, &experiment.results);
         let mut notes = experiment.common_notes();
         if !reproduction.is_exact {
             notes.push("Some runs are missing. The command below also makes those, so its numbers may differ.".into());
