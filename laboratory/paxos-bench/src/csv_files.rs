@@ -18,6 +18,9 @@
 //! - `x` and `label`: the point's position on the horizontal axis, and the name of that position.
 //! - `changed`: the overrides given with `--set` and `--schedule`.
 //!
+//! Text that starts with `=`, `+`, `-` or `@` gets an apostrophe in front, because a spreadsheet would otherwise treat
+//! it as a formula. This applies to every value in `changed`, as in `'--set 'batch=16'`.
+//!
 //! Some metrics in `runs.csv` need an explanation:
 //!
 //! - `p99` is measured from the moment an operation should have started, and `from_sending_p99` from the moment it was
@@ -215,7 +218,13 @@ fn format_number(value: Option<f64>) -> String {
     value.filter(|value| value.is_finite()).map_or_else(String::new, |value| value.to_string())
 }
 
-/// Quotes a CSV field if it contains special characters.
+/// Formats text as a CSV field, in such a way that a spreadsheet doesn't evaluate it.
 fn escape(text: &str) -> String {
-    if text.contains([',', '"', '\n']) { format!("\"{}\"", text.replace('"', "\"\"")) } else { text.to_owned() }
+    let prefix = if text.trim_start().starts_with(['=', '+', '-', '@']) { "'" } else { "" };
+    // In many languages, a spreadsheet also splits unquoted text at semicolons and tabs.
+    if text.contains([',', ';', '"', '\t', '\r', '\n']) {
+        format!("\"{prefix}{}\"", text.replace('"', "\"\""))
+    } else {
+        format!("{prefix}{text}")
+    }
 }
