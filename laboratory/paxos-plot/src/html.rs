@@ -27,7 +27,7 @@ impl Report {
                         (render_contents(&self.sections))
                         main {
                             @for section in &self.sections {
-                                @if section.name != summary::SECTION_NAME { (render_section(section)) }
+                                @if section.name != summary::SECTION_NAME { (render_section(section, &self.sections)) }
                             }
                             @if !self.facts.is_empty() {
                                 details class="appendix" {
@@ -46,18 +46,19 @@ impl Report {
 
 /// Renders the table of contents, which links to every section and figure.
 fn render_contents(sections: &[Section]) -> Markup {
-    let link = |name: &str, text: &str| html! { a href=(format!("#{}", anchor_id(name))) { (text) } };
-    let figure_list =
-        |figures: &[Figure]| html! { ul { @for figure in figures { li { (link(&figure.name, &figure.title)) } } } };
+    let link = |id: String, text: &str| html! { a href={ "#" (id) } { (text) } };
+    let figure_list = |figures: &[Figure]| {
+        html! { ul { @for figure in figures { li { (link(figure_id(figure, sections), &figure.title)) } } } }
+    };
     let entry = |Section { name, heading, figures, .. }: &Section| {
-        html! { li { (link(name, heading)) @if figures.len() > 1 { (figure_list(figures)) } } }
+        html! { li { (link(anchor_id(name), heading)) @if figures.len() > 1 { (figure_list(figures)) } } }
     };
 
     html! { nav aria-label="Contents" { ul { @for section in sections { (entry(section)) } } } }
 }
 
 /// Renders a section in the order that [`Section`] describes.
-fn render_section(section: &Section) -> Markup {
+fn render_section(section: &Section, all_sections: &[Section]) -> Markup {
     let (failures, findings): (Vec<_>, Vec<_>) = section.tables.iter().partition(|table| has_failure(table));
     let (question, caveats) = section.text.split_at(section.text.len().min(1));
 
@@ -66,14 +67,14 @@ fn render_section(section: &Section) -> Markup {
             @if section.figures.is_empty() {
                 details class="appendix" open[!failures.is_empty()] {
                     summary { h2 { (section.heading) } }
-                    @for text in &section.text { p { (text) } }
+                    @for text in &section.text { p { (with_file_links(text)) } }
                     @for table in &section.tables { (render_table(table)) }
                 }
             } @else {
                 h2 { (section.heading) }
                 @for text in question { p { (text) } }
                 @for table in failures { (render_table(table)) }
-                @for figure in &section.figures { (render_figure(figure)) }
+                @for figure in &section.figures { (render_figure(figure, &figure_id(figure, all_sections))) }
                 @for table in findings { (render_table(table)) }
                 @if !caveats.is_empty() {
                     details { summary { "Background and all warnings" } @for text in caveats { p { (text) } } }
@@ -83,13 +84,25 @@ fn render_section(section: &Section) -> Markup {
     }
 }
 
+/// Renders `text`, in which each word that is one of the [`DATA_FILES`] links to that file.
+fn with_file_links(text: &str) -> Markup {
+    html! {
+        @for word in text.split_inclusive(' ') {
+            @let (name, punctuation) = word.split_at(word.trim_end_matches([' ', ',', '.']).len());
+            @if DATA_FILES.contains(&name) { a href=(name) { (name) } (punctuation) } @else { (word) }
+        }
+    }
+}
+
+/// The files that the benchmark writes next to the page. A saved report has only plain text, so it can't mark them.
+const DATA_FILES: [&str; 6] = ["points.csv", "runs.csv", "regions.csv", "nodes.csv", "timeline.csv", "manifest.json"];
+
 fn has_failure(table: &Table) -> bool {
     table.rows.iter().flatten().any(|cell| matches!(verdict_class(cell), Some("no" | "void")))
 }
 
 /// Renders a figure with its caption, followed by a collapsed section with its data.
-fn render_figure(figure: &Figure) -> Markup {
-    let anchor = anchor_id(&figure.name);
+fn render_figure(figure: &Figure, anchor: &str) -> Markup {
     let tables = figure.data_tables();
     let chart_class = match figure.chart {
         Chart::Curves(_) => "curves",
@@ -116,7 +129,7 @@ fn render_figure(figure: &Figure) -> Markup {
 fn render_table(table: &Table) -> Markup {
     let column_class = |column: usize| is_numeric_column(table, column).then_some("number");
     html! {
-        div class="scroll" tabindex="0" {
+        div.scroll.many-columns[table.head.len() > MAX_PORTRAIT_COLUMNS] tabindex="0" {
             table {
                 @if !table.caption.is_empty() { caption { (table.caption) } }
                 thead {
@@ -140,8 +153,11 @@ fn render_table(table: &Table) -> Markup {
     }
 }
 
+/// A table with more columns than this is printed in landscape.
+const MAX_PORTRAIT_COLUMNS: usize = 10;
+
 /// Returns whether a column holds only numbers, each of which may be a range or have a unit. Empty cells and verdicts
-/// (see [`verdict_class`]) are ignored, and a sentence that starts with a number doesn't count as one.
+/// (see [`verdict_class`]) are ignored. A dash stands for a missing number, and a sentence never counts as a number.
 fn is_numeric_column(table: &Table, column: usize) -> bool {
     let cells = table.rows.iter().filter_map(|row| row.get(column));
     let mut cells = cells.filter(|cell| !cell.is_empty() && verdict_class(cell).is_none()).peekable();
@@ -151,7 +167,7 @@ fn is_numeric_column(table: &Table, column: usize) -> bool {
         let starts_with_digit = first_char.is_some_and(|character| character.is_ascii_digit());
         starts_with_digit && cell.split_whitespace().count() < MIN_SENTENCE_WORDS
     };
-    cells.peek().is_some() && cells.all(is_number)
+    cells.peek().is_some() && cells.all(|cell| cell == "–" || is_number(cell))
 }
 
 /// A cell with at least this many words is treated as a sentence.
@@ -166,6 +182,12 @@ fn verdict_class(cell: &str) -> Option<&'static str> {
 
     let is_followed_by_word = rest.trim_start().starts_with(char::is_alphanumeric);
     if verdict == "void" || !is_followed_by_word { Some(verdict) } else { None }
+}
+
+/// Returns a figure's `id`. A figure is often named after its section, and the section then keeps the plain name.
+fn figure_id(figure: &Figure, sections: &[Section]) -> String {
+    let id = anchor_id(&figure.name);
+    if sections.iter().any(|section| anchor_id(&section.name) == id) { format!("{id}-figure") } else { id }
 }
 
 /// Converts a name to an HTML `id`, which must not contain spaces.

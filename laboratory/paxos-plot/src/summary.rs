@@ -105,7 +105,7 @@ fn render_row(row: &Row<'_>, report: &Report) -> Markup {
             }
         }
         @if !row.reason.is_empty() {
-            tr { td class="reason" colspan=(row.results.len() + 1) { (with_links(row.reason, report)) } }
+            tr { td class="reason" colspan=(row.results.len() + 1) { div { (with_links(row.reason, report)) } } }
         }
     }
 }
