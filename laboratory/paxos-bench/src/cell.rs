@@ -4,7 +4,8 @@
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 
 use crate::{
-    Contender, MILLISECOND, Setting, contender,
+    Contender, MILLISECOND, Setting, Unit, contender,
+    paths::unit_of,
     units::{self, parse_time},
 };
 
@@ -81,16 +82,25 @@ fn read_name<'de, D: Deserializer<'de>>(deserializer: D) -> Result<&'static Cont
 
 /// Extracts the number and its unit from a label such as `pipeline=4`. Times are converted to milliseconds.
 pub(crate) fn number_in_label(label: &str) -> Option<(f64, &'static str)> {
-    let (_, value) = label.split_once('=')?;
+    let (key, value) = label.split_once('=')?;
     if let Some(nanoseconds) = parse_time(value) {
         return Some((nanoseconds as f64 / MILLISECOND as f64, "ms"));
     }
 
     // `poisson:5000` is a rate, whereas `2:10` is a node and a factor and has no position on a numeric axis.
     let prefixes = ["poisson:", "constant:", "counted:"];
-    let value = prefixes.iter().find_map(|prefix| value.strip_prefix(prefix)).unwrap_or(value);
-    let parsed = units::parse_rate(value)
-        .or_else(|_| units::parse_percent(value))
-        .or_else(|_| units::parse_bytes(value).map(|size| size as f64));
-    Some((parsed.ok()?, ""))
+    let number = prefixes.iter().find_map(|prefix| value.strip_prefix(prefix)).unwrap_or(value);
+    let parsed = units::parse_rate(number)
+        .or_else(|_| units::parse_percent(number))
+        .or_else(|_| units::parse_bytes(number).map(|size| size as f64))
+        .ok()?;
+
+    Some(match (key, unit_of(key)) {
+        (_, Unit::Time) => (parsed / MILLISECOND as f64, "ms"), // a time without a unit is in nanoseconds
+        (_, Unit::Arrivals) if value.starts_with("counted:") => (parsed, "operations"),
+        ("rate", _) | (_, Unit::Arrivals) => (parsed, "ops/s"),
+        ("reads" | "loss", _) | (_, Unit::Percent) => (parsed, "%"),
+        ("value", _) | (_, Unit::Bytes) => (parsed, "B"),
+        _ => (parsed, ""),
+    })
 }
