@@ -47,8 +47,8 @@ impl Results {
     /// Returns the text that distinguishes a point from the others on its curve. Empty if there are no others.
     pub(crate) fn position_label(&self, Measured { cell, .. }: &Measured) -> String {
         let is_number = cell.label.is_empty() || cell.label == cell.x.to_string();
-        let has_axis = self.cells_in_same_panel(cell).any(|other| other.x != cell.x);
-        let label = if is_number && has_axis { self.position_as_setting(cell) } else { cell.label.clone() };
+        let has_axis = || self.cells_in_same_panel(cell).any(|other| other.x != cell.x);
+        let label = if is_number && has_axis() { self.position_as_setting(cell) } else { cell.label.clone() };
         cell.display(&join_non_empty(&[&cell.panel, &label], ", "))
     }
 

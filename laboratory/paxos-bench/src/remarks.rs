@@ -4,6 +4,8 @@
 //! protocol that determined its result. Each row is a *point*: one protocol with one setting. A *trial run* repeats a
 //! point with a different setting, to see whether the result depends on it.
 
+use std::collections::BTreeMap;
+
 use paxos_catalogue::Protocol;
 
 use crate::{
@@ -85,27 +87,48 @@ impl Measured {
 }
 
 impl Results {
-    /// Returns the remarks on a valid point.
-    pub(crate) fn remarks(&self, point: &Measured, scope: Scope<'_>) -> Vec<Remark> {
-        let Cell { contender, setting, .. } = &point.cell;
-        let has_leader = contender.protocol.has_leader();
-        let overridden_keys = self.overridden_keys();
-        let rivals = if scope == Scope::All { Vec::new() } else { self.rivals(point) };
+    /// Returns each valid point with its remarks.
+    pub(crate) fn remarks(&self, scope: Scope<'_>) -> Vec<(&Measured, Vec<Remark>)> {
+        let mut points_by_position = BTreeMap::<_, Vec<&Measured>>::new();
+        for point in self.valid_points().filter(|_| scope != Scope::All) {
+            points_by_position.entry(position(&point.cell)).or_default().push(point);
+        }
 
         // A comparison of protocols with and without a leader has to choose the leader and the keys, even though some
         // rows ignore them.
-        let is_meant_for_rival = |name: &str| {
-            let is_used = rivals.iter().any(|rival| !rival.cell.ignores(name));
-            (name == "leader" || KEY_SETTINGS.contains(&name)) && is_used && !self.is_in_row_names(name)
-        };
-        let ignored_settings = point.cell.ignored_setting_warnings(&overridden_keys, &is_meant_for_rival);
+        let shared_choices: Vec<&str> =
+            KEY_SETTINGS.iter().copied().chain(["leader"]).filter(|name| !self.is_in_row_names(name)).collect();
+
+        let mut remarks = Vec::new();
+        for point in self.valid_points() {
+            let neighbours = points_by_position.get(&position(&point.cell)).into_iter().flatten().copied();
+            let rivals: Vec<_> = neighbours.filter(|other| other.cell.series != point.cell.series).collect();
+            let is_meant_for_rival =
+                |name: &str| shared_choices.contains(&name) && rivals.iter().any(|rival| !rival.cell.ignores(name));
+            remarks.push((point, self.remarks_on(point, &rivals, &is_meant_for_rival, scope)));
+        }
+        remarks
+    }
+
+    /// Returns the remarks on a valid point. Its `rivals` are the valid rows of other protocols with the same settings.
+    fn remarks_on(
+        &self,
+        point: &Measured,
+        rivals: &[&Measured],
+        is_meant_for_rival: &dyn Fn(&str) -> bool,
+        scope: Scope<'_>,
+    ) -> Vec<Remark> {
+        let Cell { contender, setting, .. } = &point.cell;
+        let has_leader = contender.protocol.has_leader();
+        let overridden_keys = self.overridden_keys();
+        let ignored_settings = point.cell.ignored_setting_warnings(&overridden_keys, is_meant_for_rival);
 
         let mut remarks: Vec<Remark> = ignored_settings.into_iter().map(|sentence| (sentence, String::new())).collect();
         if self.has_user_faults() {
             remarks.extend(point.cell.ineffective_fault_warnings().map(|sentence| (sentence, String::new())));
         }
         if scope.shows_speed(point) {
-            remarks.extend(self.remarks_on_speed(point, &rivals));
+            remarks.extend(self.remarks_on_speed(point, rivals));
         }
 
         let mut remark_if = |applies: bool, sentence: &str, details: String| {
@@ -196,19 +219,15 @@ impl Results {
         remarks
     }
 
-    /// Returns the valid rows of other protocols that have the same settings as the given point.
-    fn rivals(&self, Measured { cell, .. }: &Measured) -> Vec<&Measured> {
-        let has_same_position =
-            |other: &Cell| other.panel == cell.panel && other.x == cell.x && other.variation() == cell.variation();
-        let is_rival =
-            |other: &&Measured| other.holds() && other.cell.series != cell.series && has_same_position(&other.cell);
-        self.points.iter().filter(is_rival).collect()
-    }
-
     /// Returns whether the row names include values of the setting called `name`.
     fn is_in_row_names(&self, name: &str) -> bool {
         self.points.iter().any(|point| point.name().contains(&format!("{name}=")))
     }
+}
+
+/// Returns what a point has in common with the points of other protocols that have the same settings.
+fn position(cell: &Cell) -> (&str, u64, &str) {
+    (&cell.panel, cell.x.to_bits(), cell.variation())
 }
 
 /// Returns the remarks on what the trial runs of `point` found.

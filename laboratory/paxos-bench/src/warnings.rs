@@ -1,6 +1,6 @@
 //! Collects the warnings about a scenario's points, and words them for a report, a terminal or a figure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{
     Cell, Measured, Results,
@@ -16,6 +16,8 @@ pub(crate) struct Warning<'a> {
     pub(crate) sentence: String,
     /// The points that it applies to, each with its own details, which may be empty.
     cases: Vec<(&'a Measured, String)>,
+    /// The index of each point's first case, by the point's [key](Cell::key).
+    case_indices: BTreeMap<(&'a str, &'a str, u64), usize>,
     results: &'a Results,
 }
 
@@ -57,7 +59,7 @@ impl Results {
             let cases: Vec<_> =
                 self.valid_points().filter(|point| applies_to(point)).map(|point| (point, String::new())).collect();
             if !cases.is_empty() {
-                warnings.push(Warning { sentence: sentence.to_owned(), cases, results: self });
+                warnings.push(Warning::new(sentence.to_owned(), cases, self));
             }
         }
         warnings.extend(self.remarks_in(scope));
@@ -85,23 +87,31 @@ impl Results {
     /// Groups the [remarks](Self::remarks) on all valid points by their sentence.
     pub(crate) fn remarks_in(&self, scope: Scope<'_>) -> Vec<Warning<'_>> {
         let mut cases_by_sentence = BTreeMap::<_, Vec<_>>::new();
-        for point in self.valid_points() {
-            for (sentence, details) in self.remarks(point, scope) {
+        for (point, remarks) in self.remarks(scope) {
+            for (sentence, details) in remarks {
                 cases_by_sentence.entry(sentence).or_default().push((point, details));
             }
         }
-        cases_by_sentence.into_iter().map(|(sentence, cases)| Warning { sentence, cases, results: self }).collect()
+        cases_by_sentence.into_iter().map(|(sentence, cases)| Warning::new(sentence, cases, self)).collect()
     }
 
-    fn valid_points(&self) -> impl Iterator<Item = &Measured> {
+    pub(crate) fn valid_points(&self) -> impl Iterator<Item = &Measured> {
         self.points.iter().filter(|point| point.holds())
     }
 }
 
-impl Warning<'_> {
+impl<'a> Warning<'a> {
+    fn new(sentence: String, cases: Vec<(&'a Measured, String)>, results: &'a Results) -> Self {
+        let mut case_indices = BTreeMap::new();
+        for (index, &(point, _)) in cases.iter().enumerate() {
+            case_indices.entry(point.cell.key()).or_insert(index);
+        }
+        Self { sentence, cases, case_indices, results }
+    }
+
     /// Returns the details for `point`, or `None` if the warning doesn't apply to it.
     pub(crate) fn details_of(&self, point: &Measured) -> Option<&str> {
-        let (_, details) = self.cases.iter().find(|(other, _)| other.cell.key() == point.cell.key())?;
+        let (_, details) = &self.cases[*self.case_indices.get(&point.cell.key())?];
         Some(details)
     }
 
@@ -149,13 +159,18 @@ impl Warning<'_> {
         }
 
         let mut curves: Vec<(String, Vec<String>)> = Vec::new();
-        for (point, details) in &self.cases {
+        let mut curve_indices = BTreeMap::new();
+        let mut listed = BTreeSet::new();
+        for ((point, details), position) in self.cases.iter().zip(self.positions()) {
             let curve = point.cell.display(if is_named(point) { point.cell.variation() } else { &point.cell.series });
-            let detail = join_non_empty(&[&self.position_of(point, details), &group_digits(details)], ": ");
-            match curves.iter_mut().find(|(listed_curve, _)| *listed_curve == curve) {
-                Some((_, listed)) if listed.contains(&detail) => {}
-                Some((_, listed)) => listed.push(detail),
-                None => curves.push((curve, vec![detail])),
+            let index = *curve_indices.entry(curve.clone()).or_insert_with(|| {
+                curves.push((curve, Vec::new()));
+                curves.len() - 1
+            });
+
+            let detail = join_non_empty(&[&position, &group_digits(details)], ": ");
+            if listed.insert((index, detail.clone())) {
+                curves[index].1.push(detail);
             }
         }
 
@@ -167,24 +182,30 @@ impl Warning<'_> {
         curves.iter().map(describe).collect::<Vec<_>>().join("; ")
     }
 
-    /// Returns the position of `point`. This is only its panel if the same details apply to the curve's whole panel,
+    /// Returns the position of each case. This is only its panel if the same details apply to the curve's whole panel,
     /// and is empty if they apply to the whole curve.
-    fn position_of(&self, point: &Measured, details: &str) -> String {
-        let Cell { series, panel, .. } = &point.cell;
-        let has_same_details = |other: &Measured| self.details_of(other) == Some(details);
-        let exceptions: Vec<_> = self
-            .results
-            .valid_points()
-            .filter(|other| other.cell.series == *series && !has_same_details(other))
-            .collect();
-
-        if exceptions.is_empty() {
-            String::new()
-        } else if exceptions.iter().all(|other| other.cell.panel != *panel) {
-            point.cell.display(panel)
-        } else {
-            self.results.position_label(point)
+    fn positions(&self) -> Vec<String> {
+        // The distinct details on each curve, and on each curve's part of a panel.
+        let mut details_by_group = BTreeMap::<_, BTreeSet<_>>::new();
+        for point in self.results.valid_points() {
+            let Cell { series, panel, .. } = &point.cell;
+            for group in [(series, None), (series, Some(panel))] {
+                details_by_group.entry(group).or_default().insert(self.details_of(point));
+            }
         }
+
+        let position = |(point, details): &(&Measured, String)| {
+            let Cell { series, panel, .. } = &point.cell;
+            let is_shared = |group| details_by_group[&group].iter().all(|other| *other == Some(details.as_str()));
+            if is_shared((series, None)) {
+                String::new()
+            } else if is_shared((series, Some(panel))) {
+                point.cell.display(panel)
+            } else {
+                self.results.position_label(point)
+            }
+        };
+        self.cases.iter().map(position).collect()
     }
 }
 
