@@ -12,7 +12,7 @@ use crate::{Backend, Cell, Network, Question, Scenario, Setting};
 /// # Errors
 ///
 /// Returns a message for the user if the file can't be read, if an override or a line in the schedule is invalid, or
-/// if a run wouldn't fit in this machine's memory.
+/// if there would be too many points or a run would need too much memory.
 pub fn changed_points(
     points: (&Scenario, Vec<Cell>),
     changes: &[String],
@@ -54,9 +54,14 @@ pub fn changed_points_on(
     }
 
     let cells = Question::new(changes, schedule.clone())?.points_on(backend, scenario, cells)?;
+    let is_length_derived = changes.iter().all(|change| crate::change::key_of(change) != "length");
     for Cell { contender, setting, .. } in cells.iter().filter(|_| !changes.is_empty() && !backend.is_real()) {
-        let result = setting.check_memory(contender.protocol, setting.estimated_operations(contender.protocol));
-        result.map_err(|reason| format!("{}: {reason}", contender.display_title()))?;
+        let with_title = |reason| format!("{}: {reason}", contender.display_title());
+        if is_length_derived {
+            setting.check_memory_with_failure(contender.protocol).map_err(with_title)?;
+        }
+        let operations = setting.estimated_operations(contender.protocol);
+        setting.check_memory(contender.protocol, operations).map_err(with_title)?;
     }
 
     if let Some((file, text)) = schedule {

@@ -1,8 +1,8 @@
 //! Estimates how much memory a run needs, and keeps the runs within what the machine has.
 //!
-//! Two things take up memory. With large values, it is the store: every node holds each key's value in its state and
-//! in its snapshots, and so does its simulated disk. With many operations, it is their records, which the checks and
-//! the statistics need. The first is limited by the number of keys, and the second by the length of the run.
+//! With large values, the store takes up memory: every node holds each key's value in its state and in its snapshots,
+//! and so does its simulated disk. This part is limited by the number of keys. Two other parts grow with the length of
+//! the run: the records of the operations, which the checks and the statistics need, and the values in a simulated log.
 
 use std::{fs, sync::LazyLock};
 
@@ -46,6 +46,7 @@ impl Setting {
         }
 
         let advice = match self.workload.arrivals {
+            _ if need.log > need.store.max(need.records).max(need.requests) => "lower value or length".to_owned(),
             _ if need.store > need.records.max(need.requests) => "lower workload.keys, value or length".to_owned(),
             _ if need.requests > need.records => "lower clients, rate or value".to_owned(),
             Arrivals::Counted(_) => "lower the number of operations in workload.arrivals".to_owned(),
@@ -64,17 +65,39 @@ impl Setting {
 
     /// Like [`check_memory`](Self::check_memory), but for a longer run that the user hasn't asked for.
     pub(crate) fn check_memory_of_repetition(&self, protocol: Protocol, operations: f64) -> Result<(), String> {
-        // The store can exceed its budget only if the user has chosen the keys.
         let need = self.memory_need(protocol, operations);
-        if need.store.min(STORE_BUDGET) + need.requests + need.records > REPETITION_BUDGET {
+        if need.exceeds_run_budget() {
             return Err(format!("it would need about {:.1} GB of memory", need.total() / 1e9));
         }
         self.check_memory(protocol, operations)
     }
 
+    /// Rejects a run with a derived length whose values wouldn't fit in [`RUN_BUDGET`]. Other runs with large values
+    /// are shortened, but one with a failure has to last until the cluster has recovered.
+    pub(crate) fn check_memory_with_failure(&self, protocol: Protocol) -> Result<(), String> {
+        let need = self.expected_need(protocol);
+        if self.last_failure().is_some() && need.log > RUN_BUDGET - STORE_BUDGET && need.exceeds_run_budget() {
+            return Err(format!(
+                "a run that covers the faults would need about {:.1} GB of memory, but a derived length may use only \
+                 {:.1} GB\nhelp: lower value, rate or clients, or set length yourself to allow more memory",
+                need.total() / 1e9,
+                RUN_BUDGET / 1e9
+            ));
+        }
+        Ok(())
+    }
+
+    fn expected_need(&self, protocol: Protocol) -> Need {
+        // While one of three nodes is down, the leader sends half as many copies, so it can be twice as fast.
+        let is_faster = self.last_failure().is_some() && self.workload.payload > MAX_KEPT_VALUE_BYTES;
+        let speed_up = if is_faster && !self.is_counted() { 2.0 } else { 1.0 };
+        self.memory_need(protocol, speed_up * self.estimated_operations(protocol))
+    }
+
     fn memory_need(&self, protocol: Protocol, operations: f64) -> Need {
         let payload = self.workload.payload as f64;
-        let writes = operations * (1.0 - self.workload.reads / 100.0);
+        let write_share = 1.0 - self.workload.reads / 100.0;
+        let writes = operations * write_share;
         let renamed_keys = writes / MAX_USES_PER_KEY as f64;
 
         let record_bytes = if protocol == Protocol::Epaxos { EPAXOS_RECORD_BYTES } else { RECORD_BYTES };
@@ -83,7 +106,15 @@ impl Setting {
             Arrivals::Closed | Arrivals::Counted(_) => 0.0,
         };
 
+        // An overloaded cluster goes on to serve its backlog after the measurement.
+        let drain_factor = 1.0 + self.drain_timeout() as f64 / (self.warm_up + self.length) as f64;
+        let logged_operations =
+            if self.is_open_loop() { queued_operations.min(drain_factor * operations) } else { operations };
+        // Small values are part of the records.
+        let has_large_log = protocol.has_log() && self.workload.payload > MAX_KEPT_VALUE_BYTES;
+
         Need {
+            log: if has_large_log { logged_operations * write_share * payload } else { 0.0 },
             store: writes.min(self.total_keys() + renamed_keys) * self.bytes_per_key(),
             requests: COPIES_PER_REQUEST * self.workload.clients as f64 * payload,
             records: operations * (record_bytes + payload.min(MAX_KEPT_VALUE_BYTES as f64))
@@ -112,9 +143,10 @@ impl Setting {
 /// Returns how many runs of `cells` may be in progress at once, as far as memory is concerned.
 pub(crate) fn max_parallel_runs<'a>(cells: impl Iterator<Item = &'a Cell>) -> usize {
     let runs_that_fit = |Cell { contender, setting, .. }: &Cell| {
-        let need = setting.memory_need(contender.protocol, setting.estimated_operations(contender.protocol));
+        let need = setting.expected_need(contender.protocol);
         // Leave room for an estimate that is too low.
         (STORE_BUDGET / (need.store + need.requests + LOG_BYTES_PER_VALUE_BYTE * setting.workload.payload as f64))
+            .min(RUN_BUDGET / (need.store + need.requests + need.log))
             .min(*AVAILABLE_BYTES / (4.0 * need.total())) as usize
     };
     cells.map(runs_that_fit).min().unwrap_or(1).max(1)
@@ -122,6 +154,8 @@ pub(crate) fn max_parallel_runs<'a>(cells: impl Iterator<Item = &'a Cell>) -> us
 
 /// The memory that one run needs, in bytes.
 struct Need {
+    /// The values in the log. A simulated cluster's memory grows by about one copy of each value that is written.
+    log: f64,
     /// The nodes' copies of the stored values.
     store: f64,
     /// The values of the writes in progress.
@@ -132,7 +166,12 @@ struct Need {
 
 impl Need {
     fn total(&self) -> f64 {
-        self.store + self.requests + self.records
+        self.log + self.store + self.requests + self.records
+    }
+
+    fn exceeds_run_budget(&self) -> bool {
+        // The store can exceed its own budget only if the user has chosen the keys.
+        self.log + self.store.min(STORE_BUDGET) + self.requests + self.records > RUN_BUDGET
     }
 }
 
@@ -143,23 +182,38 @@ static AVAILABLE_BYTES: LazyLock<f64> = LazyLock::new(|| {
         text.split_once(label)?.1.split_whitespace().next()?.parse().ok()
     };
 
-    // The last three are the limits of a container and of `ulimit -v`. An absent limit isn't a number.
+    // An absent limit isn't a number. A container's limit is read directly too, because `cgroup_limit` needs further
+    // files that a sandbox may not provide. The last limit is that of `ulimit -v`.
     let limits = [
         number_after("/proc/meminfo", "MemAvailable:").map(|kibibytes| 1_024.0 * kibibytes),
         number_after("/sys/fs/cgroup/memory.max", ""),
         number_after("/sys/fs/cgroup/memory/memory.limit_in_bytes", ""),
+        #[cfg(target_os = "linux")]
+        cgroup_limit(),
         number_after("/proc/self/limits", "Max address space"),
     ];
     limits.into_iter().flatten().reduce(f64::min).unwrap_or(8e9)
 });
+
+/// Returns the lowest memory limit of this process's cgroup and its ancestors, which is where Slurm and systemd put it.
+#[cfg(target_os = "linux")]
+fn cgroup_limit() -> Option<f64> {
+    use sysinfo::{ProcessRefreshKind, ProcessesToUpdate, System};
+
+    let id = sysinfo::get_current_pid().ok()?;
+    let mut system = System::new().ok()?;
+    system.refresh_processes_specifics(ProcessesToUpdate::Some(&[id]), false, ProcessRefreshKind::nothing());
+    // `free_memory` would be too low, because it counts the page cache as used.
+    Some(system.process(id)?.cgroup_limits()?.total_memory as f64)
+}
 
 /// Above this size, the simulator checks the votes using a hash of each batch, so that it needn't keep the values.
 pub(crate) const MAX_KEPT_VALUE_BYTES: usize = 1_024;
 
 /// The memory for stored values that a command may use, over all its parallel runs, unless the user sets the keys.
 const STORE_BUDGET: f64 = 1e9;
-/// The memory that a run may use if the benchmark has lengthened it.
-const REPETITION_BUDGET: f64 = 1.5e9;
+/// The memory that a run may use if the benchmark has lengthened it, or has derived its length from its faults.
+const RUN_BUDGET: f64 = 1.5e9;
 
 // These are rounded from the peak resident memory of runs with three and five nodes.
 const COPIES_PER_NODE: f64 = 5.0;

@@ -63,7 +63,7 @@ impl Question {
     ///
     /// # Errors
     ///
-    /// Returns a message for the user if an override is invalid.
+    /// Returns a message for the user if an override is invalid, or if there would be too many points.
     pub fn points(&self, scenario: &Scenario, cells: Vec<Cell>) -> Result<Vec<Cell>, String> {
         self.points_on(&Backend::Simulator, scenario, cells)
     }
@@ -78,6 +78,7 @@ impl Question {
         if *self == Self::default() {
             return Ok(cells);
         }
+        self.check_point_count(scenario, cells.len())?;
 
         let all_cells = scenario.cells(Effort::Full);
         let varied_fields = fields_behind_names(&all_cells);
@@ -118,6 +119,24 @@ impl Question {
             }
         }
         Ok(name_by_settings(&points, &multi_valued_keys, names_are_stale))
+    }
+
+    /// Rejects a grid with more than [`MAX_POINTS`] points. This must come before listing the combinations, which may
+    /// not even fit in memory.
+    fn check_point_count(&self, scenario: &Scenario, cell_count: usize) -> Result<(), String> {
+        let value_counts = self.changes.iter().map(|(_, values)| values.len());
+        if value_counts.fold(cell_count.max(1), usize::saturating_mul) <= MAX_POINTS {
+            return Ok(());
+        }
+
+        let varied = self.changes.iter().filter(|(_, values)| values.len() > 1);
+        let factors: Vec<_> = varied.map(|(key, values)| format!("{} values of {key}", values.len())).collect();
+        Err(format!(
+            "cannot measure more than {MAX_POINTS} points in a scenario: {} has {cell_count}, multiplied by {}\n\
+             help: give fewer values or protocols, or vary one setting at a time",
+            scenario.name,
+            factors.join(" and ")
+        ))
     }
 
     /// Adapts a point's faults, numbers of clients and keys, and run length to its `changed` setting.
@@ -273,6 +292,9 @@ impl Question {
         validate(apply(changed, &|key| key.starts_with("slow-"))?)
     }
 }
+
+/// The most points that the overrides may produce in one scenario. All their results stay in memory.
+const MAX_POINTS: usize = 5_000;
 
 /// How a scenario's timers grow when the user slows down its network or its disks.
 #[derive(Clone, Copy)]

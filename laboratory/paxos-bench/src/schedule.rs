@@ -58,7 +58,7 @@ impl Setting {
     ///
     /// # Errors
     ///
-    /// If a line is invalid, refers to a node that doesn't exist, or has a time after the end of the run.
+    /// If a line is invalid or too long, refers to a node that doesn't exist, or has a time after the end of the run.
     ///
     /// ```
     /// let faults = "

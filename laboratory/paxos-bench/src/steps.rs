@@ -251,7 +251,7 @@ fn recover_and_compare_nodes<R: Runner>(
     runner.clients().stop_workload();
     runner.clear_faults();
     runner.start_nodes()?;
-    runner.run_until(8 * capped_client_timeout(setting), Clients::is_idle)?;
+    runner.run_until(setting.drain_timeout(), Clients::is_idle)?;
     runner.clients().drop_backlog();
     outcome.given_up = runner.now();
 
@@ -307,6 +307,13 @@ fn read_back_and_check<R: Runner>(
     let history = runner.clients().history();
     *verdict = with_checked_history(take(verdict), history, runner.stop_flag())?;
     Ok(())
+}
+
+impl Setting {
+    /// Returns how long a run waits, after its measurement, for the operations that are in progress or overdue.
+    pub(crate) fn drain_timeout(&self) -> Time {
+        8 * capped_client_timeout(self)
+    }
 }
 
 fn capped_client_timeout(setting: &Setting) -> Time {

@@ -9,8 +9,15 @@ use crate::{
 /// Returns the line number and the words of each line that contains a fault. The first word is the time, and each unit
 /// is attached to its number.
 ///
-/// Fails if a `#` could be either the start of a comment or part of a fault.
+/// Fails if a `#` could be either the start of a comment or part of a fault, or if a line is too long.
 pub(super) fn split_lines(text: &str) -> Result<Vec<(usize, Vec<String>)>, String> {
+    if let Some((number, _)) = paxos_text::lines(text).find(|(_, line)| line.chars().count() > MAX_LINE_LENGTH) {
+        return Err(format!(
+            "line {number} has more than {MAX_LINE_LENGTH} characters\n\
+             help: write one fault per line, such as `500ms crash-leader`"
+        ));
+    }
+
     let is_horizontal_rule = |line: &str| line.chars().all(|character| "-+|:= ".contains(character));
     let lines = paxos_text::lines(text)
         .filter(|(_, line)| !is_horizontal_rule(line) && !line.starts_with("sep=") && !line.starts_with("```"));
@@ -254,5 +261,8 @@ fn looks_like_number(word: &str) -> bool {
 fn ends_with_digit(text: &str) -> bool {
     text.ends_with(|character: char| character.is_ascii_digit())
 }
+
+/// The time to split a line grows with the square of its length, and a longer line suggests the wrong file.
+const MAX_LINE_LENGTH: usize = 4_096;
 
 const SEPARATORS: [char; 4] = [',', ';', '|', '\t'];

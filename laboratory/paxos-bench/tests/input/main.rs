@@ -3,6 +3,7 @@
 //! cause.
 
 mod delays;
+mod limits;
 mod overrides;
 mod reference;
 mod schedules;
