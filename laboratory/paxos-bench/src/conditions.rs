@@ -4,10 +4,10 @@ use std::{
     fs, hint::black_box, io::Write as _, path::Path, process::Command, sync::mpsc::channel, thread, time::Instant,
 };
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// A sample of the machine's speed. Comparing samples from before and after the runs shows whether the speed changed.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Pulse {
     /// The one-minute load average, or `None` if the system doesn't report it.
     pub load: Option<f64>,

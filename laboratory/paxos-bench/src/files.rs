@@ -74,9 +74,18 @@ fn manifest(experiments: &[Experiment], report: &Report, (before, after): (&Puls
     };
 
     let scenarios = experiments.iter().map(|experiment| {
+        let mut samples = Vec::new();
+        for (before, after) in experiment.results.runs().filter_map(|run| run.pulses) {
+            let sample = json!({ "before": before, "after": after });
+            if !samples.contains(&sample) {
+                samples.push(sample);
+            }
+        }
+
         json!({
             "name": experiment.scenario.name,
             "where": experiment.results.backend.to_string(),
+            "machine": samples,
             "seeds": experiment.results.seeds,
             "settings": format!("{:016x}", experiment.fingerprint()),
             "points": experiment.results.points.iter().map(point_to_json).collect::<Vec<_>>(),

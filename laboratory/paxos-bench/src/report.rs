@@ -6,7 +6,10 @@
 use paxos_plot::{Report, Section, Table};
 
 use crate::{
-    Claim, Experiment, Measured, Metric, Scenario, numbers::group_digits, statistics::statistic, summary::summary,
+    Claim, Experiment, Measured, Metric, Scenario,
+    numbers::group_digits,
+    statistics::statistic,
+    summary::{summary, summary_sources},
     validity::opening_paragraphs,
 };
 
@@ -30,6 +33,7 @@ impl Experiment {
             text.push(format!("Expected: {expects}"));
             text.extend(self.scenario.paper());
         }
+        text.extend(self.scenario.omissions(&self.results));
         text.extend(self.warnings().into_iter().map(|warning| warning + "."));
 
         Section {
@@ -76,11 +80,12 @@ pub fn report(experiments: &[Experiment], facts: Vec<(String, String)>, validity
     };
 
     let mut sections = Vec::from_iter(summary(experiments));
-    let machine_problems: Vec<_> =
-        validity.iter().filter(|condition| !condition.held && condition.is_about_real_nodes()).cloned().collect();
     for experiment in experiments {
         let mut section = experiment.section();
-        if experiment.results.backend.is_real() && !machine_problems.is_empty() {
+        section.tables.splice(..0, summary_sources(experiment));
+
+        let machine_problems = experiment.results.machine_problems(validity);
+        if !machine_problems.is_empty() {
             section
                 .tables
                 .push(claims_table("Warning: these results from real nodes may be distorted", &machine_problems));

@@ -2,6 +2,7 @@
 
 mod conflicts;
 mod halves;
+mod message_loss;
 mod times;
 
 use std::collections::HashSet;
@@ -12,7 +13,7 @@ pub use times::Times;
 pub(crate) use times::empty_histogram;
 
 pub(crate) use self::halves::Halves;
-use crate::{Did, MILLISECOND, Operation, Outcome, SECOND, Setting, Time, Traffic, Verdict};
+use crate::{Did, MILLISECOND, Operation, Outcome, Pulse, SECOND, Setting, Time, Traffic, Verdict};
 
 /// The period that each entry of [`Run::timeline`] covers.
 const TIMELINE_INTERVAL: Time = SECOND / 10;
@@ -56,6 +57,9 @@ pub struct Run {
     numbers: [f64; Metric::ALL.len()],
     /// The results of the correctness checks.
     pub verdict: Verdict,
+    /// The machine's speed before and after a run on real nodes. Results saved by earlier versions don't include it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) pulses: Option<(Pulse, Pulse)>,
 }
 
 // Defines `Metric` from a table with one row per metric: variant, name, unit, CSV column and description.
@@ -115,6 +119,8 @@ metrics! {
 impl Run {
     /// Computes the measurements from the outcome of a run with this setting.
     pub fn new(setting: &Setting, seed: u64, outcome: &Outcome) -> Self {
+        let cut_off = message_loss::cut_off_if_halted(setting, outcome);
+        let outcome = cut_off.as_ref().unwrap_or(outcome);
         let (from, until) = outcome.measured;
         let measured: Vec<&Operation> = outcome.measured_operations().collect();
         let latency_of = |operation: &&Operation| operation.answered.unwrap_or(outcome.given_up) - operation.intended;
@@ -156,8 +162,9 @@ impl Run {
             places_halves: setting.clients.iter().map(|region| halves_in(Some(*region))).collect(),
             new_keys: new_keys_by_region.fold(0.0, f64::max),
             did: outcome.did.clone(),
-            numbers: compute_metrics(outcome, &measured, &response_timestamps),
+            numbers: compute_metrics(outcome, &measured, &response_timestamps, cut_off.is_some()),
             verdict: outcome.verdict.clone(),
+            pulses: None,
         }
     }
 
@@ -245,11 +252,13 @@ fn longest_gap(outcome: &Outcome) -> Time {
     longest
 }
 
-/// Computes every [`Metric`]. `response_timestamps` covers the whole run, including the warm-up.
+/// Computes every [`Metric`]. `response_timestamps` covers the whole run, including the warm-up. `is_halted` says
+/// whether message loss had halted the cluster.
 fn compute_metrics(
     outcome: &Outcome,
     measured: &[&Operation],
     response_timestamps: &[Time],
+    is_halted: bool,
 ) -> [f64; Metric::ALL.len()] {
     let (from, until) = outcome.measured;
     let seconds = (until - from) as f64 / SECOND as f64;
@@ -260,7 +269,8 @@ fn compute_metrics(
 
     let total = |counter: fn(&Traffic) -> u64| outcome.did.traffic.iter().map(counter).sum::<u64>() as f64;
     // The nodes' work is counted only during the measurement, so divide it by the responses from the same period.
-    let per_operation = |amount: f64| amount / (responses_in_window as f64).max(1.0);
+    let served = if is_halted && responses_in_window == 0 { f64::NAN } else { responses_in_window.max(1) as f64 };
+    let per_operation = |amount: f64| amount / served;
 
     let cpu_time: Option<Time> = outcome.did.traffic.iter().map(|node| node.busy).sum();
     let bytes = total(Traffic::bytes);

@@ -16,7 +16,7 @@ use paxos_plot::{Axis, Figure};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Cell, Contender, Costs, Estimate, Measured, Results, Setting, contender, contenders, numbers::group_digits,
+    Cell, Contender, Costs, Estimate, Measured, Number, Results, Setting, contender, contenders, numbers::group_digits,
     statistics::statistic,
 };
 
@@ -246,6 +246,7 @@ impl Scenario {
                 if !results.overrides().is_empty() || results.backend.is_real() != self.for_real {
                     figure.says = format!("The {} scenario with modified settings.", self.name);
                 }
+                figure.notes.extend(self.describe_omission(panel, results));
                 figures.push(figure);
                 claims.extend(self.check_claims(drawing, panel, &panel_results));
             }
@@ -255,16 +256,46 @@ impl Scenario {
         Shown { figures, claims }
     }
 
+    /// Says which of the selected protocols each panel leaves out.
+    pub(crate) fn omissions(&self, results: &Results) -> impl Iterator<Item = String> {
+        self.panels.iter().filter_map(|panel| self.describe_omission(&panel.name, results))
+    }
+
+    /// Says which protocols in `results` the scenario doesn't run in `panel`. Returns `None` if there are none, or if
+    /// the scenario ran in full, so that nobody asked for them.
+    fn describe_omission(&self, panel: &str, results: &Results) -> Option<String> {
+        let effort = if results.has_option("--quick") { Effort::Quick } else { Effort::Full };
+        let has_panel = |cells: Vec<Cell>| cells.iter().any(|cell| cell.panel == panel);
+        if results.whole || panel.is_empty() || !has_panel(self.cells(effort)) {
+            return None;
+        }
+
+        let protocols = results.distinct_by(|cell| cell.contender.name).map(|cell| cell.contender);
+        let omitted = protocols.filter(|protocol| !has_panel(self.cells_of(effort, &[protocol])));
+        let names = omitted.map(|protocol| protocol.name).collect::<Vec<_>>().join(", ");
+        (!names.is_empty())
+            .then(|| format!("The scenario runs \"{panel}\" with only some protocols, and leaves out {names}."))
+    }
+
     /// Checks a figure's claims against the results of one panel.
     fn check_claims(&self, drawing: &Drawing, panel: &str, results: &Results) -> Vec<Claim> {
         let valid_points = results.points.iter().filter(|point| point.holds());
         let min_runs = valid_points.map(|point| point.runs.len()).min().unwrap_or(0);
 
         let evaluate = |text: &str| self.evaluate_expression(text, results, &drawing.of);
+        let is_ascending = |[left, right]: [&str; 2]| evaluate(left).value < evaluate(right).value;
+        let has_unrecorded_operand = |sides: [&str; 2]| {
+            let mut operands = sides.into_iter().flat_map(|side| side.split(['*', '/']));
+            operands.any(|operand| self.is_unrecorded(operand.trim(), results, &drawing.of))
+        };
+
         let check_claim = |[statement, condition, template]: &[String; 3]| {
-            let held = condition_holds(condition, |text| evaluate(text).value);
-            let measured_values = fill_template(template, min_runs, evaluate);
-            Claim::new(statement.replace("{panel}", panel), held, measured_values).with_run_count(min_runs)
+            let failures: Vec<_> = comparisons(condition).filter(|sides| !is_ascending(*sides)).collect();
+            let held = failures.is_empty();
+            let lacks_data = !held && failures.into_iter().all(has_unrecorded_operand);
+
+            let found = fill_template(template, min_runs, evaluate);
+            Claim { says: statement.replace("{panel}", panel), held, found, lacks_data }.with_run_count(min_runs)
         };
         drawing.claims.iter().map(check_claim).collect()
     }
@@ -286,6 +317,27 @@ impl Scenario {
             return Estimate::exactly(number);
         }
 
+        let (points, statistic) = self.resolve_operand(text, results, default_statistic);
+        let estimates = points.into_iter().filter_map(|point| point.estimate(&statistic));
+        estimates.max_by(|left, right| left.value.total_cmp(&right.value)).unwrap_or(Estimate::exactly(f64::NAN))
+    }
+
+    /// Returns whether `results` lack an operand's point or quantity. A run that failed a check or left operations
+    /// unanswered doesn't count, because that is a result.
+    fn is_unrecorded(&self, text: &str, results: &Results, default_statistic: &str) -> bool {
+        text.parse::<f64>().is_err() && {
+            let (points, statistic) = self.resolve_operand(text, results, default_statistic);
+            points.iter().all(|point| point.holds() && point.has_known_latency() && point.number(&statistic).is_nan())
+        }
+    }
+
+    /// Returns the points and the statistic that an operand refers to.
+    fn resolve_operand<'a>(
+        &self,
+        text: &str,
+        results: &'a Results,
+        default_statistic: &str,
+    ) -> (Vec<&'a Measured>, Number) {
         let (reference, position) = text.split_once('@').unwrap_or((text, "0"));
         let (id, statistic_name) = reference.split_once('.').unwrap_or((reference, default_statistic));
 
@@ -296,22 +348,18 @@ impl Scenario {
             .or_else(|| Some(contender(id)?.title))
             .unwrap_or_else(|| panic!("{}: there is no curve {id:?}", self.name));
 
-        let statistic = &*statistic(statistic_name);
-        let valid_point_at = |x| results.at(series, x).filter(|point| point.holds());
-        let by_value = |left: &&Measured, right: &&Measured| left.number(statistic).total_cmp(&right.number(statistic));
-        let point = match position.parse() {
-            Ok(x) => valid_point_at(x),
-            // `@most` selects the curve's largest value.
-            Err(_) => results.places().into_iter().filter_map(|(x, _)| valid_point_at(x)).max_by(by_value),
+        let points = match position.parse() {
+            Ok(x) => Vec::from_iter(results.at(series, x)),
+            // `@most` selects the largest value of the whole curve.
+            Err(_) => results.places().into_iter().filter_map(|(x, _)| results.at(series, x)).collect(),
         };
-        point.and_then(|point| point.estimate(statistic)).unwrap_or(Estimate::exactly(f64::NAN))
+        (points, statistic(statistic_name))
     }
 }
 
-/// Evaluates a claim's condition, such as `100 < multi < 600 and cas < 20`.
-fn condition_holds(condition: &str, evaluate: impl Fn(&str) -> f64) -> bool {
-    let is_ascending = |chain: &str| chain.split('<').map(&evaluate).is_sorted_by(|left, right| left < right);
-    condition.split(" and ").all(is_ascending)
+/// Splits a claim's condition, such as `100 < multi < 600 and cas < 20`, into the two sides of each comparison.
+fn comparisons(condition: &str) -> impl Iterator<Item = [&str; 2]> {
+    condition.split(" and ").flat_map(|chain| chain.split('<').zip(chain.split('<').skip(1)).map(Into::into))
 }
 
 /// Replaces each placeholder in a template such as `{multi@20:1} ms` with its value and margin of error.
@@ -355,11 +403,14 @@ pub struct Claim {
     /// The measured values. In a scenario's claims, these include their 95% confidence intervals and the number of
     /// runs.
     pub found: String,
+    /// Whether it failed only because the results don't contain a point or a quantity that it needs.
+    #[serde(skip)]
+    pub(crate) lacks_data: bool,
 }
 
 impl Claim {
     pub(crate) fn new(statement: impl Into<String>, held: bool, measured_values: impl Into<String>) -> Self {
-        Self { says: statement.into(), held, found: measured_values.into() }
+        Self { says: statement.into(), held, found: measured_values.into(), lacks_data: false }
     }
 
     /// Returns the measured values for display, without the number of runs, which a list of claims states only once.

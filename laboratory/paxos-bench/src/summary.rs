@@ -5,6 +5,8 @@
 
 mod situations;
 
+use std::slice;
+
 use paxos_plot::{
     Section, Table,
     summary::{BEST_MARK, SECTION_NAME, WARNING_MARK},
@@ -60,6 +62,24 @@ pub(crate) fn summary(experiments: &[Experiment]) -> Option<Section> {
     Some(Section { name: SECTION_NAME.into(), heading, text, tables: vec![table], figures: Vec::new() })
 }
 
+/// Returns a table for each summary row that comes from `experiment`, with the curve behind each of its numbers. A
+/// figure doesn't always show them, for example if it plots each run or each region and the summary has their mean.
+pub(crate) fn summary_sources(experiment: &Experiment) -> impl Iterator<Item = Table> {
+    let rows = SITUATIONS.iter().filter_map(|situation| Row::new(situation, slice::from_ref(experiment)));
+    rows.map(|Row { situation, entries, .. }| {
+        let is_winner = false;
+        let to_cells = |entry: &Entry| {
+            let value = entry.format(is_winner).replace(WARNING_MARK, "");
+            vec![heading(entry.protocol).to_owned(), entry.source.clone(), value]
+        };
+        Table {
+            caption: format!("In the summary: {}", situation.name),
+            head: ["protocol", "point", situation.measure].map(String::from).into(),
+            rows: entries.iter().map(to_cells).collect(),
+        }
+    })
+}
+
 /// Whether the summary's peak load row has EPaxos, and a thrifty leader in that row's figure serves more.
 fn is_thrifty_peak_highest(experiments: &[Experiment]) -> bool {
     let is_peak = |situation: &&Situation| situation.position.is_none();
@@ -87,6 +107,8 @@ struct Row {
 /// One protocol's result in a situation.
 struct Entry {
     protocol: &'static Contender,
+    /// The name of the point that the result comes from.
+    source: String,
     /// The measurement, or the word to show in place of one that can't be ranked.
     result: Result<Estimate, &'static str>,
     runs: usize,
@@ -170,8 +192,14 @@ impl Entry {
         if points.iter().any(|point| point.is_unmeasured()) {
             return None;
         }
-        if points.iter().any(|point| point.is_void()) {
-            return Some(Self { protocol, result: Err("void"), runs: 0, warnings: Vec::new() });
+        if let Some(point) = points.iter().find(|point| point.is_void()) {
+            return Some(Self {
+                protocol,
+                source: panel.row_name(point),
+                result: Err("void"),
+                runs: 0,
+                warnings: Vec::new(),
+            });
         }
 
         let estimates =
@@ -206,7 +234,7 @@ impl Entry {
         }
 
         let is_measured = estimate.value.is_finite() || !point.has_known_latency();
-        is_measured.then_some(Self { protocol, result, runs: point.runs.len(), warnings })
+        is_measured.then(|| Self { protocol, source: panel.row_name(point), result, runs: point.runs.len(), warnings })
     }
 
     fn format(&self, is_winner: bool) -> String {

@@ -3,11 +3,13 @@
 use crate::{
     Claim, Did, Experiment, Measured, Pulse, Results, SECOND, Scenario,
     numbers::group_digits,
+    results::build_id,
     status::{RUNS_COMPLETED, completion},
 };
 
-/// Checks the conditions that must hold for the results to be valid. `before` and `after` are samples of the machine's
-/// speed from before and after the runs. Include the scenarios that haven't started, so that they count as missing.
+/// Checks the conditions that must hold for the results to be valid. Include the scenarios that haven't started, so
+/// that they count as missing. `before` and `after` are samples of the machine's speed from before and after the runs,
+/// and apply to this program's runs that have no samples of their own.
 pub fn validity(experiments: &[Experiment], before: &Pulse, after: &Pulse) -> Vec<Claim> {
     let void_count = all_points(experiments).filter(|point| has_failed(point)).count();
     let passed_count = all_points(experiments).filter(|point| point.holds()).count();
@@ -21,25 +23,63 @@ pub fn validity(experiments: &[Experiment], before: &Pulse, after: &Pulse) -> Ve
         completion(experiments),
     ];
 
-    // The state of the machine matters only for runs on real nodes.
-    let real_results: Vec<&Results> = experiments
-        .iter()
-        .map(|experiment| &experiment.results)
-        .filter(|results| results.backend.is_real() && results.runs().next().is_some())
-        .collect();
-    if !real_results.is_empty() {
-        let drift = before.drift(after);
-        let load = before.load.map_or_else(|| "unknown".into(), |load| format!("load average {load}"));
-        let max_client_cpu =
-            real_results.iter().flat_map(|results| &results.points).filter_map(client_cpu_percent).fold(0.0, f64::max);
-
-        claims.extend([
-            Claim::new(MACHINE_WAS_IDLE, before.load.is_some_and(|load| load < 0.5), load),
-            Claim::new(SPEED_WAS_STEADY, drift < 1.2, format!("the largest change was by a factor of {drift:.2}")),
-            Claim::new(CLIENTS_KEPT_UP, max_client_cpu < 50.0, format!("at most {max_client_cpu:.0}% of a core")),
-        ]);
-    }
+    let results: Vec<_> = experiments.iter().map(|experiment| &experiment.results).collect();
+    claims.extend(machine_conditions(&results, Some((*before, *after))));
     claims
+}
+
+/// Checks the state of the machine during the runs on real nodes, and reports the worst values. Returns nothing if
+/// there are no such runs. `current` is used for this program's runs that have no samples of their own.
+fn machine_conditions(results: &[&Results], current: Option<(Pulse, Pulse)>) -> Vec<Claim> {
+    let real_results = || results.iter().filter(|results| results.backend.is_real());
+    let mut samples = Vec::new();
+    for results in real_results() {
+        let fallback = current.filter(|_| results.program == build_id());
+        samples.extend(results.runs().map(|run| run.pulses.or(fallback)));
+    }
+    if samples.is_empty() {
+        return Vec::new();
+    }
+
+    // A run without a sample fails the condition, but doesn't hide what the other samples show.
+    let check = |statement, limit, value_of: fn(&(Pulse, Pulse)) -> Option<f64>, describe: fn(f64) -> String| {
+        let values = || samples.iter().map(|pulses| pulses.as_ref().and_then(value_of));
+        let is_complete = values().all(|value| value.is_some());
+        match values().flatten().reduce(f64::max) {
+            Some(worst) if is_complete => Claim::new(statement, worst < limit, describe(worst)),
+            Some(worst) => Claim::new(statement, false, format!("{}, but unknown for some runs", describe(worst))),
+            None => Claim::new(statement, false, "unknown, because it wasn't recorded"),
+        }
+    };
+    let describe_drift = |drift| format!("the largest change was by a factor of {drift:.2}");
+    let max_client_cpu =
+        real_results().flat_map(|results| &results.points).filter_map(client_cpu_percent).fold(0.0, f64::max);
+
+    vec![
+        check(MACHINE_WAS_IDLE, 0.5, |(before, _)| before.load, |load| format!("load average {load}")),
+        check(SPEED_WAS_STEADY, 1.2, |(before, after)| Some(before.drift(after)), describe_drift),
+        Claim::new(CLIENTS_KEPT_UP, max_client_cpu < 50.0, format!("at most {max_client_cpu:.0}% of a core")),
+    ]
+}
+
+impl Results {
+    /// Stores samples of the machine's speed in the runs on real nodes that don't have any yet. The samples are saved
+    /// with the runs, so a warning about the machine survives when later commands add to the report.
+    #[doc(hidden)]
+    pub fn record_machine_speed(&mut self, before: Pulse, after: Pulse) {
+        for run in self.points.iter_mut().flat_map(|point| &mut point.runs).filter(|_| self.backend.is_real()) {
+            run.pulses.get_or_insert((before, after));
+        }
+    }
+
+    /// Returns the conditions on real nodes that these results failed. For this program's runs without samples of
+    /// their own, only the `overall` conditions are known.
+    pub(crate) fn machine_problems(&self, overall: &[Claim]) -> Vec<Claim> {
+        let lacks_samples = self.program == build_id() && self.runs().any(|run| run.pulses.is_none());
+        let mut conditions = if lacks_samples { overall.to_vec() } else { machine_conditions(&[self], None) };
+        conditions.retain(|condition| self.backend.is_real() && !condition.held && condition.is_about_real_nodes());
+        conditions
+    }
 }
 
 impl Claim {

@@ -160,7 +160,14 @@ impl Setting {
 
     /// Returns the times of the faults that can halt the cluster.
     pub(crate) fn failure_times(&self) -> impl Iterator<Item = Time> {
-        self.faults.iter().filter(|(_, fault)| can_halt_cluster(fault)).map(|(at, _)| *at)
+        let starts_halted = self.links.iter().any(|flaw| flaw.link.is_none() && flaw.loss() >= 1.0);
+        let scheduled = self.faults.iter().filter(|(_, fault)| can_halt_cluster(fault)).map(|(at, _)| *at);
+        starts_halted.then_some(0).into_iter().chain(scheduled)
+    }
+
+    /// Returns how long after the start of the measurement the cluster should have recovered from its last failure.
+    pub(crate) fn expected_recovery(&self) -> Option<Time> {
+        self.last_failure().map(|at| (at + self.estimated_failover_time()).saturating_sub(self.warm_up))
     }
 
     /// Whether operations start at times that don't depend on the responses.

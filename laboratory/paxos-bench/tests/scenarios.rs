@@ -156,7 +156,7 @@ fn render_section(scenario: &'static Scenario, results: Results, failures: &mut 
         failures.push(format!("{name}, {} at {}: {}", point.cell.series, point.cell.x, point.why()));
     }
 
-    for Claim { says: statement, held, found: measured } in scenario.shows(&results).claims {
+    for Claim { says: statement, held, found: measured, .. } in scenario.shows(&results).claims {
         println!("{name:8} {statement}: {held}: {measured}");
         if !held {
             failures.push(format!("{name}: {statement}: {measured}"));

@@ -131,8 +131,10 @@ impl Results {
         };
 
         let to_curve = |(name, hue): (String, u8)| {
-            let points =
-                self.points.iter().filter(|measured| measured.cell.series == name).filter_map(to_point).collect();
+            let mut on_curve: Vec<_> = self.points.iter().filter(|measured| measured.cell.series == name).collect();
+            // The user can list a setting's values in any order.
+            on_curve.sort_by(|left, right| left.cell.x.total_cmp(&right.cell.x));
+            let points = on_curve.into_iter().filter_map(to_point).collect();
             Curve { points, name, hue, line: Line::Measured }
         };
         self.series().into_iter().map(to_curve).collect()

@@ -22,8 +22,19 @@ pub(super) fn annotate(mut figure: Figure, mut drawn: Results, plotted: &[Quanti
     // The command below the figure shows the changed settings, but not the lines of a schedule.
     let faults = drawn.setup().into_iter().filter(|line| line.starts_with("Faults"));
     let run_description = describe_runs(&drawn, &figure.chart);
-    figure.notes = warnings.chain(faults).chain(run_description).collect();
+    figure.notes = warnings.chain(describe_missing_points(&drawn)).chain(faults).chain(run_description).collect();
     figure
+}
+
+/// Says why a figure leaves out some of its points. Returns `None` if they are all valid.
+fn describe_missing_points(drawn: &Results) -> Option<String> {
+    let mut missing = drawn.points.iter().filter(|point| !point.holds());
+    let first = missing.next()?;
+    let example = format!("{} is {}", drawn.row_name(first), first.why_in_short());
+    Some(match missing.count() {
+        0 => format!("One point is missing: {example}."),
+        others => format!("{} points are missing. For example, {example}.", others + 1),
+    })
 }
 
 /// Describes the number of runs behind each point and what the chart's intervals mean. Returns `None` if no point is
