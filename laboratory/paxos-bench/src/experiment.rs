@@ -5,7 +5,6 @@ use crate::{
     command::{Reproduction, hash},
     results::build_id,
     scenario::{custom_figures, start_throughput_axes_at_zero},
-    statistics::UNKNOWN_VALUE,
     window::format_time,
 };
 
@@ -61,7 +60,7 @@ impl Experiment {
         }
         // Results saved by an earlier version may be missing a curve that a claim needs.
         if experiment.results.program != build_id() {
-            experiment.shown.claims.retain(|claim| !claim.found.contains(UNKNOWN_VALUE));
+            experiment.shown.claims.retain(|claim| !claim.lacks_data);
         }
         experiment
     }

@@ -152,7 +152,6 @@ pub use schedule::FAULTS;
 pub use setting::{Costs, Fault, Setting, Timing};
 pub use short_names::SHORT_NAMES;
 pub use statistics::{Estimate, Number, Statistic, mean_of, median, percentile, percentile_of, statistic};
-pub use status::completion;
 pub use validity::validity;
 pub use workload::{Arrivals, Reads, Workload};
 

@@ -51,7 +51,7 @@ impl Estimate {
     /// Formats the value with `decimals` decimal places, followed by its margin if it is based on more than one run.
     pub(crate) fn format(&self, decimals: usize, run_count: usize) -> String {
         if self.value.is_nan() {
-            return UNKNOWN_VALUE.to_owned();
+            return "unknown".to_owned();
         }
 
         let margin = if run_count > 1 { format!(" ± {:.decimals$}", self.margin()) } else { String::new() };
@@ -193,8 +193,6 @@ fn if_latency_is_known(region: Option<usize>, latency: impl Fn(&[&Run]) -> f64 +
     })
 }
 
-/// Replaces a missing number in the text of an expected result.
-pub(crate) const UNKNOWN_VALUE: &str = "unknown";
 /// The number of bootstrap samples for an interval. Fewer are used above 100 runs, because each sample takes longer.
 const MAX_RESAMPLES: usize = 200;
 const MICROS_PER_MILLI: f64 = 1_000.0;

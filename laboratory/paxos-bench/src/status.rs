@@ -36,7 +36,7 @@ impl Results {
 
 /// Returns the validity condition that all the runs requested for `experiments` have been made.
 #[doc(hidden)]
-pub fn completion(experiments: &[Experiment]) -> Claim {
+pub(crate) fn completion(experiments: &[Experiment]) -> Claim {
     let mut point_count = 0;
     let mut missing_runs = 0;
     let mut missing_trials = 0;

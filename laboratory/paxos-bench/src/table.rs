@@ -51,10 +51,7 @@ impl Measured {
 
     /// Returns whether an outage lasted until the end of a run.
     pub(crate) fn stays_down(&self) -> bool {
-        let setting = &self.cell.setting;
-        let expected_recovery =
-            setting.last_failure().map(|at| (at + setting.estimated_failover_time()).saturating_sub(setting.warm_up));
-        expected_recovery.is_some_and(|at| self.runs.iter().any(|run| run.is_silent_from(at)))
+        self.cell.setting.expected_recovery().is_some_and(|at| self.runs.iter().any(|run| run.is_silent_from(at)))
     }
 
     /// Returns whether operations clearly arrive faster than the store can serve them.

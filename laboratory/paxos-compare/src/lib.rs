@@ -207,8 +207,7 @@ fn measure_scenarios(
     let mut save_result = Ok(());
 
     // Resume every scenario now, so that the report doesn't list the saved runs of later ones as missing.
-    let archive = report_directory.map(|directory| &directory.archive);
-    if let Some(archive) = archive {
+    if let Some(ReportDirectory { archive, .. }) = report_directory {
         for (scenario, results) in &mut plans {
             archive.resume(scenario, results, &(options.first_seed..options.first_seed + results.seeds));
         }
@@ -216,9 +215,10 @@ fn measure_scenarios(
 
     let mut remaining = plans.into_iter();
     while let Some(planned) = remaining.next() {
-        let experiment = planning::execute(planned, options, &stop);
-        if let Some(archive) = archive {
-            save_result = planning::save(&experiment, archive);
+        let mut experiment = planning::execute(planned, options, &stop);
+        if let Some(directory) = report_directory {
+            directory.record_machine_speed(&mut experiment);
+            save_result = planning::save(&experiment, &directory.archive);
         }
         if !options.json {
             print(&experiment);

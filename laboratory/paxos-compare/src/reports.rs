@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use paxos_bench::{
-    Archive, Claim, Difference, Experiment, Measured, Pulse, Shown, changes, check_report_directory, completion,
+    Archive, Claim, Difference, Experiment, Measured, Pulse, Shown, changes, check_report_directory,
     differing_settings, report, validity,
 };
 use paxos_quick::{
@@ -61,6 +61,13 @@ impl ReportDirectory {
         Ok(Self { path: directory.to_owned(), archive, data_directory, speed_before })
     }
 
+    /// Stores the machine's speed with the new runs on real nodes. Call this before saving them.
+    pub(super) fn record_machine_speed(&self, experiment: &mut Experiment) {
+        if experiment.results.backend.is_real() {
+            experiment.results.record_machine_speed(self.speed_before, Pulse::take(&self.data_directory));
+        }
+    }
+
     /// Writes a report that covers all the results in this directory, including those of earlier commands. Returns the
     /// validity conditions for the `current` command's results, such as whether the machine's speed stayed the same.
     ///
@@ -79,29 +86,14 @@ impl ReportDirectory {
 
         let conditions = validity(&requested, &self.speed_before, &speed_after);
 
-        // The report also shows the results of earlier commands, so it is complete only if those are too.
+        // The report also shows the results of earlier commands, so its conditions must cover those too.
         let mut everything = saved_experiments.clone();
         everything.retain(|saved| remaining.iter().all(|(scenario, _)| scenario.name != saved.scenario.name));
         everything.extend(requested.split_off(current.len()));
-        let overall = completion(&everything);
-        let for_report =
-            |condition: &Claim| if condition.says == overall.says { overall.clone() } else { condition.clone() };
-        let report_conditions: Vec<_> = conditions.iter().map(for_report).collect();
+        let report_conditions = validity(&everything, &self.speed_before, &speed_after);
 
         let facts = paxos_bench::facts_of(paxos_quick::version::commit());
-        let mut report = report(&saved_experiments, facts, &report_conditions);
-
-        let is_earlier =
-            |experiment: &&Experiment| current.iter().all(|latest| latest.scenario.name != experiment.scenario.name);
-        let earlier_scenarios: Vec<_> =
-            saved_experiments.iter().filter(is_earlier).map(|experiment| experiment.scenario.name.as_str()).collect();
-        if !earlier_scenarios.is_empty() {
-            report.lead.push(format!(
-                "Apart from the one on missing runs, the validity conditions below don't cover these scenarios, which \
-                 were measured by earlier commands: {}.",
-                earlier_scenarios.join(", ")
-            ));
-        }
+        let report = report(&saved_experiments, facts, &report_conditions);
 
         paxos_bench::write(&self.path, &saved_experiments, &report, (&self.speed_before, &speed_after))
             .with_context(context)?;

@@ -13,6 +13,7 @@ mod ignored;
 mod interrupted;
 mod memory;
 mod presentation;
+mod readable_files;
 mod scenarios;
 mod short_runs;
 mod status;
