@@ -788,6 +788,12 @@ testPage("only a right answer about this moment reaches a goal", hash(BASIC_HEAD
       await page.until(isAt(step));
     }
   }
+  assert.ok(await page.value(`${goal}.startsWith("✓")`), "a finished run stays finished");
+
+  await page.press("ArrowLeft");
+  await page.until(isAt(1));
+  await page.click("Finish");
+  await page.until(isAt(2));
   assert.equal(await page.value(`${goal}.startsWith("✓")`), false, "the answer was about an earlier run");
 });
 
