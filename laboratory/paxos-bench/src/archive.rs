@@ -19,7 +19,7 @@ use std::{
 };
 
 use crate::{
-    Experiment, Measured, Results, Run, Scenario,
+    Experiment, Measured, Missing, Results, Run, Scenario,
     ownership::{REPORT_FILES, is_own, own_figures_and_logs, replace, results_path},
     scenarios,
 };
@@ -258,6 +258,16 @@ impl Results {
             let seeds: Vec<u64> = point.runs.iter().map(|run| run.seed).collect();
             point.runs.extend(saved.runs.into_iter().filter(|run| !seeds.contains(&run.seed)));
             point.runs.sort_by_key(|run| run.seed);
+
+            // A failure stands until a command runs the same seeds again.
+            let is_retried = match (&point.requested_seeds, &saved.requested_seeds) {
+                (Some(new), Some(failed)) => new.start <= failed.start && failed.end <= new.end,
+                _ => true,
+            };
+            if matches!(saved.missing, Some(Missing::Failed(_))) && point.missing.is_none() && !is_retried {
+                point.missing = saved.missing;
+                point.requested_seeds = saved.requested_seeds;
+            }
         }
         self.points.extend(other_protocols);
 

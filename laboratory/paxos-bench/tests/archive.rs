@@ -68,6 +68,20 @@ fn command_adds_its_runs_to_earlier_ones() {
     assert_eq!((saved.len(), seeds.as_slice()), (1, [0, 1, 2, 7].as_slice()));
 }
 
+#[test]
+fn failure_stands_until_its_seeds_are_run_again() {
+    let (_directory, archive) = empty_archive();
+    let mut failed = run_command(&archive, "multi", "length=20ms", 0..1).experiment;
+    failed.results.points[0].missing = Some(paxos_bench::Missing::Failed("a node exited".to_owned()));
+    archive.save(&failed).unwrap();
+
+    run_command(&archive, "multi", "length=20ms", 7..8);
+    assert!(saved_results(&archive)[0].results.points[0].is_void());
+
+    run_command(&archive, "multi", "length=20ms", 0..1);
+    assert!(!saved_results(&archive)[0].results.points[0].is_void());
+}
+
 /// A run stays attached to the right point when the user adds a protocol or lists a setting's values in another order.
 #[test]
 fn runs_stay_with_their_points() {
