@@ -267,6 +267,11 @@ fn compute_metrics(
     let offered = measured.len() + never_started(outcome).count();
     let completed_in_time = measured.iter().filter(|operation| operation.answered.is_some_and(|at| at < until)).count();
 
+    // In a halted cluster, a closed loop's clients are still waiting for the operations that they started in the
+    // warm-up.
+    let is_stuck = |operation: &&Operation| is_halted && operation.intended < from && operation.answered.is_none();
+    let stuck = outcome.operations.iter().filter(is_stuck).count();
+
     let total = |counter: fn(&Traffic) -> u64| outcome.did.traffic.iter().map(counter).sum::<u64>() as f64;
     // The nodes' work is counted only during the measurement, so divide it by the responses from the same period.
     let served = if is_halted && responses_in_window == 0 { f64::NAN } else { responses_in_window.max(1) as f64 };
@@ -281,7 +286,7 @@ fn compute_metrics(
         Metric::Offered => offered as f64 / seconds,
         Metric::Answered => responses_in_window as f64 / seconds,
         Metric::InTime => 100.0 * completed_in_time as f64 / (offered as f64).max(1.0),
-        Metric::Unanswered => (offered - completed) as f64,
+        Metric::Unanswered => (offered - completed + stuck) as f64,
         Metric::Messages => per_operation(total(Traffic::messages)),
         Metric::Bytes => per_operation(bytes),
         Metric::Syncs => per_operation(total(|node| node.syncs)),

@@ -14,7 +14,9 @@ impl Measured {
         match name.strip_prefix('p').and_then(|percent| percent.parse().ok()) {
             Some(percent) if from_sending => self.estimate(&percentile_of(percent, |run| &run.from_sending)),
             None if from_sending && name == "mean" => {
-                self.estimate(&mean_of(|run| &run.from_sending)).filter(|_| self.cell.setting.clients.len() == 1)
+                let has_samples = self.runs.iter().any(|run| !run.from_sending.is_empty());
+                let is_known = has_samples && self.cell.setting.clients.len() == 1;
+                self.estimate(&mean_of(|run| &run.from_sending)).filter(|_| is_known)
             }
             _ => self.estimate(&*statistic(name)),
         }

@@ -21,6 +21,8 @@ fn cluster_halted_by_message_loss_has_no_latency() {
 
     let closed_loop = run_first_point("custom", "multi", "loss=100");
     assert_eq!(first_point_statistic(&closed_loop, "answered"), 0.0);
+    assert!(first_point_statistic(&closed_loop, "unanswered") > 0.0);
+    assert_eq!(closed_loop.results.points[0].named("mean", true).map(|mean| mean.value), None);
     assert!(["p50", "messages"].iter().all(|name| first_point_statistic(&closed_loop, name).is_nan()));
 }
 
