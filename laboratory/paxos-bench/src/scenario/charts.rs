@@ -255,8 +255,8 @@ pub(crate) fn custom_figures(name: &str, results: &Results) -> Vec<Figure> {
         let values = || {
             results.points.iter().filter(|point| point.holds()).map(|point| point.number(&statistic(statistic_name)))
         };
-        let is_logarithmic =
-            values().all(|value| value > 0.0) && values().any(|low| values().any(|high| high > 30.0 * low));
+        let lowest = values().fold(f64::INFINITY, f64::min);
+        let is_logarithmic = values().all(|value| value > 0.0) && values().any(|high| high > 30.0 * lowest);
         let y = Axis::new(label, "ms", is_logarithmic);
         plot_against_setting(&format!("{name}{suffix}"), title, y, statistic_name, results)
     };
