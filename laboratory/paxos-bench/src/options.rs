@@ -37,7 +37,15 @@ impl Results {
     pub(crate) fn options_without_selectors(&self) -> String {
         let selectors = ["--protocols", "--runs", "--seed"];
         let options = split(&self.options).filter(|option| !selectors.contains(&name_of(option)));
-        options.flat_map(|option| [" ", option]).collect()
+        options.map(with_quoted_file).collect()
+    }
+}
+
+/// Formats a saved `option` for a shell, preceded by a space. Releases up to 0.12.2 didn't quote a schedule's name.
+fn with_quoted_file(option: &str) -> String {
+    match option.split_once(' ') {
+        Some((name @ ("--schedule" | "--faults"), file)) if !file.starts_with(['\'', '"']) => format_option(name, file),
+        _ => format!(" {option}"),
     }
 }
 
