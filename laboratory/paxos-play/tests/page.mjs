@@ -790,7 +790,11 @@ testPage("only a right answer about this moment reaches a goal", hash(BASIC_HEAD
   }
   assert.ok(await page.value(`${goal}.startsWith("✓")`), "a finished run stays finished");
 
-  await page.press("ArrowLeft");
+  for (const step of [1, 0]) {
+    await page.press("ArrowLeft");
+    await page.until(isAt(step));
+  }
+  await takeStep(page, "request n1 propose red");
   await page.until(isAt(1));
   await page.click("Finish");
   await page.until(isAt(2));
