@@ -69,7 +69,7 @@ fn to_console_block(help: &str) -> String {
 /// Splits an indented line into a command and its description. Returns `None` for prose and samples.
 fn parse_example(line: &str) -> Option<(&str, &str)> {
     let line = line.strip_prefix("  ")?.trim_start();
-    let prefixes = ["cargo paxos ", "paxos ", "etcdctl ", "maelstrom ", "printf ", "PEERS=", "PAXOS_"];
+    let prefixes = ["cargo paxos ", "paxos ", "paxos-etcd ", "etcdctl ", "maelstrom ", "printf ", "PEERS=", "PAXOS_"];
     prefixes.into_iter().any(|prefix| line.starts_with(prefix)).then(|| line.split_once("  ").unwrap_or((line, "")))
 }
 
