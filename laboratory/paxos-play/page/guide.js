@@ -7,9 +7,10 @@ import { byId, el, pluralise, setChildren, setText } from "./dom.js";
 /** The words with which the program's hint suggests each control. */
 const SUGGESTIONS = [
   { control: "clock", words: /run the clock/ },
-  { control: "propose", words: /a request|ask it to propose|Try to get/ },
+  { control: "propose", words: /a request/ },
+  // No lesson offers this experiment, which would compete with the lesson's own goal.
+  { control: "experiment", words: /Try to get|ask it to propose/ },
   { control: "campaign", words: /ask a voter to lead/ },
-  { control: "crash", words: /^Crash/ },
   { control: "restart", words: /restart /i },
   { control: "heal", words: /heal the link/ },
   { control: "Retry", words: /Retry timer/ },
