@@ -53,12 +53,12 @@ fn a_copy_of_a_state_in_doubt_cannot_confirm_it() {
         }
         store_colour(&cluster);
         corrupt_n3(&mut cluster);
-        eventually("n1 is suspended", || cluster.log(1).contains("n1 has stopped serving clients"));
+        eventually("n3 is suspended", || cluster.log(3).contains("n3 has stopped serving clients"));
 
-        // n2 will ask the leader, so give that role to the node with the wrong state.
-        kv_ok(&cluster, "transfer 3");
+        // Leave n3 as the only source. Otherwise n2 could catch up from n1's log, and rightly confirm n1's state.
+        cluster.kill(1);
         assert!(cluster.start(2));
-        let has_logged = |text| [1, 3].into_iter().any(|node| cluster.log(node).contains(text));
+        let has_logged = |text| cluster.log(3).contains(text);
         eventually("n2 has asked for a snapshot", || has_logged("withholding") || has_logged("serving clients again"));
         assert!(!has_logged("serving clients again"), "{protocol}");
     }
