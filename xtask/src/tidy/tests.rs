@@ -42,14 +42,10 @@ fn a_readme_must_list_exactly_the_crates_in_its_directory() {
 #[test]
 fn unreleased_changes_need_a_higher_development_version() {
     let program = |name, version: &str| Crate { version: version.to_owned(), ..fake_crate(name, &[]) };
-    let check = |program_versions: [&str; 2], unreleased_changes| {
+    let check = |versions: [&str; 2], unreleased_changes| {
         let changelog =
             format!("# Changelog\n\n## Unreleased\n{unreleased_changes}\n## 0.10.0 (date)\n\n## 0.4.0-dev (c, d)\n");
-        let crates = [
-            program("paxos-cli", program_versions[0]),
-            program("paxos-etcd", program_versions[1]),
-            fake_crate("paxos-kv", &[]),
-        ];
+        let crates = [program("paxos-cli", versions[0]), program("paxos-kv", versions[1])];
         version::check(&crates, &[file("CHANGELOG.md", &changelog)], &["v0.9.0".to_owned()])
     };
 
@@ -72,7 +68,7 @@ fn unreleased_changes_need_a_higher_development_version() {
 
     assert_failures(
         check(["0.11.0-dev", "0.10.0"], ""),
-        &["paxos-etcd/Cargo.toml: paxos-etcd must have the same version"],
+        &["paxos-kv/Cargo.toml: paxos-kv must have the same version"],
     );
 }
 

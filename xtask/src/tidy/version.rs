@@ -1,10 +1,10 @@
-//! Checks that the programs' version number distinguishes a development build from every release. Otherwise, an
+//! Checks that the workspace's version number distinguishes a development build from every release. Otherwise, an
 //! operator couldn't tell which nodes have been upgraded.
 
 use super::Failure;
 use super::workspace::{Crate, TextFile, find};
 
-/// Checks the version against the changelog and the git tags, and checks that all the programs share it. Only a
+/// Checks the version against the changelog and the git tags, and checks that all the crates share it. Only a
 /// release's own commit may have that release's version. Later commits need a higher version that ends in `-dev`.
 pub(crate) fn check(crates: &[Crate], files: &[TextFile], earlier_tags: &[String]) -> Vec<Failure> {
     let changelog = find(files, CHANGELOG_PATH).map_or("", |file| &file.text);
@@ -12,7 +12,7 @@ pub(crate) fn check(crates: &[Crate], files: &[TextFile], earlier_tags: &[String
     let has_unreleased_changes = sections().any(|(title, text)| title == "Unreleased" && !text.trim().is_empty());
     let last_release = sections().filter_map(|(title, _)| parse_version(title.split(' ').next()?)).max();
 
-    let Some(main_crate) = crates.iter().find(|krate| krate.name == VERSIONED_CRATES[0]) else {
+    let Some(main_crate) = crates.iter().find(|krate| krate.name == "paxos-cli") else {
         return Vec::new();
     };
     let version = &main_crate.version;
@@ -36,9 +36,9 @@ pub(crate) fn check(crates: &[Crate], files: &[TextFile], earlier_tags: &[String
         failures.push(Failure::new(CHANGELOG_PATH, problem, help));
     }
 
-    for krate in crates.iter().filter(|krate| VERSIONED_CRATES.contains(&&*krate.name) && krate.version != *version) {
+    for krate in crates.iter().filter(|krate| krate.version != *version) {
         let problem = format!("{} must have the same version as paxos-cli, but has {}", krate.name, krate.version);
-        failures.push(Failure::new(krate.manifest_path(), problem, format!("set `version = \"{version}\"`")));
+        failures.push(Failure::new(krate.manifest_path(), problem, "set `version.workspace = true`"));
     }
     failures
 }
@@ -53,6 +53,4 @@ fn parse_version(version: &str) -> Option<Vec<u32>> {
     version.trim_end_matches("-dev").split('.').map(|number| number.parse().ok()).collect()
 }
 
-/// The crates that print the program's version or write it into reports. The others must match the first.
-const VERSIONED_CRATES: [&str; 5] = ["paxos-cli", "paxos-quick", "paxos-etcd", "paxos-bench", "paxos-lenses"];
 const CHANGELOG_PATH: &str = "CHANGELOG.md";
