@@ -179,7 +179,6 @@ pub mod multi;
 pub use paxos_messages as messages;
 pub use paxos_process as process;
 
-mod renamed;
 
 #[cfg(test)]
 mod testing;

@@ -51,7 +51,6 @@ extern crate alloc;
 
 mod backoff;
 mod batching;
-mod deprecated;
 mod detector;
 mod driver;
 mod handover;

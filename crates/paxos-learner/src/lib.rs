@@ -217,7 +217,6 @@ pub use paxos_messages as messages;
 pub use paxos_process as process;
 pub use paxos_quorums as quorums;
 
-mod renamed;
 
 #[cfg(test)]
 mod testing;

@@ -207,10 +207,6 @@ pub enum Message<V> {
     Hello(Hello),
 }
 
-/// The former name of [`Heartbeat`].
-#[doc(hidden)]
-pub use Heartbeat as SignOfLife;
-
 /// Where a page of a [`Message::Promise`] ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]

@@ -141,11 +141,7 @@ pub use paxos_messages::{self as messages, Tunable, Tuning};
 pub use paxos_process as process;
 pub use paxos_quorums as quorums;
 pub use progress::ProgressTracker;
-#[allow(deprecated)]
-pub use progress::Standing;
 pub use replica::Replica;
-#[allow(deprecated)]
-pub use replica::recovery::Recall;
 pub use replica::recovery::Recovery;
 
 #[cfg(test)]

@@ -46,13 +46,6 @@ impl ProgressTracker {
         others.iter().map(|node| self.of(node)).fold(own_learned, Slot::min)
     }
 
-    /// A deprecated name for [`learned_by_all`](Self::learned_by_all).
-    #[deprecated(note = "renamed to `learned_by_all`")]
-    #[must_use]
-    pub fn everywhere(&self, others: NodeSet, own_learned: Slot) -> Slot {
-        self.learned_by_all(others, own_learned)
-    }
-
     /// The nodes that have learned more than this node. `own_learned` is this node's first unlearned slot.
     #[must_use]
     pub fn ahead(&self, own_learned: Slot) -> NodeSet {
@@ -71,12 +64,6 @@ impl ProgressTracker {
         previous_progress != Some(progress)
     }
 
-    /// A deprecated name for [`has_progressed`](Self::has_progressed).
-    #[deprecated = "use `has_progressed`"]
-    pub fn comes_on(&mut self, progress: (Slot, u64)) -> bool {
-        self.has_progressed(progress)
-    }
-
     /// Selects one of `nodes` in round-robin order of ID, starting after the node that was asked last. The result
     /// contains only that node, or is empty if `nodes` is.
     pub fn next_of(&mut self, nodes: NodeSet) -> NodeSet {
@@ -85,7 +72,3 @@ impl ProgressTracker {
         self.asked.map_or(NodeSet::EMPTY, NodeSet::only)
     }
 }
-
-/// A deprecated name for [`ProgressTracker`].
-#[deprecated = "use `ProgressTracker`"]
-pub type Standing = ProgressTracker;

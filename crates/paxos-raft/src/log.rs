@@ -178,12 +178,6 @@ impl<V: Value> Log<V> {
         }
     }
 
-    /// A deprecated name for [`learned_by_all`](Self::learned_by_all).
-    #[deprecated(note = "renamed to `learned_by_all`")]
-    pub fn everywhere(&mut self, slot: Slot) {
-        self.learned_by_all(slot);
-    }
-
     /// Sends the next parts of a snapshot. `partial` identifies the snapshot that the recipient has partly received and
     /// how many of its bytes it has. Returns the slot of the snapshot being sent and the byte offset at which these
     /// parts start, or `None` if there is nothing to send.
@@ -229,12 +223,6 @@ impl<V: Value> Log<V> {
         let (position, state, _) = self.snapshots.select(Some((upto, 1)))?;
         let part = SnapshotPart::cut(position.end, state, offset, PART).next()?;
         (position.end == upto).then_some((position.term, part))
-    }
-
-    /// Sends parts of the newest snapshot from byte `offset` on, if there is a snapshot.
-    #[deprecated = "use `send_parts`"]
-    pub fn send_snapshot(&self, to: NodeSet, term: Term, offset: u64, out: &mut Effects<V>) {
-        self.send_parts(to, term, Some((self.covered(), offset)), out);
     }
 
     /// Records that a node is receiving the snapshot up to slot `upto`. The log keeps that snapshot for as long as the

@@ -225,12 +225,6 @@ pub fn a_checkpoint_keeps_promises_and_votes<S: System>(system: &S, seeds: Range
     assert_tested(tested_steps);
 }
 
-/// The former name of [`a_checkpoint_keeps_promises_and_votes`].
-#[deprecated(note = "use `a_checkpoint_keeps_promises_and_votes`")]
-pub fn a_checkpoint_stands_by_what_was_said<S: System>(system: &S, seeds: Range<u64>) {
-    a_checkpoint_keeps_promises_and_votes(system, seeds);
-}
-
 /// Fails a test whose runs took no steps, because it would otherwise pass without having checked anything.
 #[track_caller]
 fn assert_tested(steps: usize) {

@@ -347,13 +347,6 @@ fn past_of_a_proposer_counts_the_latest_vote_but_not_the_promise() {
 }
 
 #[test]
-#[expect(deprecated)]
-fn is_mute_is_an_alias_for_is_recovering() {
-    assert!(Acceptor::<char>::without_memory().is_mute());
-    assert!(!Acceptor::<char>::new().is_mute());
-}
-
-#[test]
 fn replay_never_lowers_the_promise_or_restores_a_forgotten_vote() {
     let low_ballot = Some(BALLOTS[0]);
     let high_ballot = BALLOTS[2];

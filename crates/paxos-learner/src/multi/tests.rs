@@ -6,7 +6,6 @@
 mod batched;
 mod catching_up;
 mod hashing;
-mod renamed;
 mod requests;
 mod selective;
 

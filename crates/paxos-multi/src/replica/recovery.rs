@@ -63,10 +63,6 @@ pub struct Recovery {
     waited: u32,
 }
 
-/// A deprecated name for [`Recovery`].
-#[deprecated(note = "renamed to `Recovery`")]
-pub type Recall = Recovery;
-
 impl Recovery {
     /// Creates the initial state, before any node has replied. `incarnation` identifies this start of the node.
     #[must_use]

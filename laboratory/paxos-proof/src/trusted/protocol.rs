@@ -223,7 +223,7 @@ pub(crate) const LEARNER: Protocol = Protocol {
     allowed_effects: Some("Message::Fetch Message::Learn Record::Chosen Record::Learned Output::Chosen"),
     // This function asserts agreement, which a learner can't guarantee on its own.
     may_panic: &["learn_chosen"],
-    not_covered: &[STORE_CAVEAT, SNAPSHOTS_CAVEAT, LIVENESS_CAVEAT, "the deprecated methods in renamed.rs"],
+    not_covered: &[STORE_CAVEAT, SNAPSHOTS_CAVEAT, LIVENESS_CAVEAT],
 };
 
 pub(crate) const BALLOT_FILE: File = types("crates/paxos-messages/src/ballot.rs", &["Ballot", "Vote", "Slot"]);
