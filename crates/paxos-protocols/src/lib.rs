@@ -88,3 +88,9 @@ pub use paxos_proposer as proposer;
 pub use paxos_quorums as quorums;
 pub use paxos_raft as raft;
 pub use paxos_small as small;
+
+/// Compiles and runs the Rust examples in the two READMEs.
+#[cfg(doctest)]
+#[doc = include_str!("../../../README.md")]
+#[doc = include_str!("../../README.md")]
+struct Readme;
