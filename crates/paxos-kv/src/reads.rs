@@ -6,7 +6,6 @@
 //! it was requested. Later reads need a new confirmation, which they share if it cannot start immediately.
 
 use alloc::{collections::VecDeque, vec::Vec};
-use core::hash::{Hash, Hasher};
 
 use crate::Query;
 
@@ -14,10 +13,8 @@ use crate::Query;
 type ReadGroup = Vec<(u64, Query)>;
 
 /// The reads that are waiting for a leadership confirmation.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct PendingReads {
-    /// Whether the latest confirmation was allowed to overlap with others. Used only for hashing.
-    may_overlap: bool,
     /// The ID of the latest confirmation, which is also the number of confirmations requested so far.
     last_id: u64,
     /// The confirmations in flight, each with its ID and its reads.
@@ -30,7 +27,7 @@ pub(crate) struct PendingReads {
 
 impl PendingReads {
     pub(crate) const fn new() -> Self {
-        Self { may_overlap: false, last_id: 0, confirming: VecDeque::new(), next_group: Vec::new(), total_cost: 0 }
+        Self { last_id: 0, confirming: VecDeque::new(), next_group: Vec::new(), total_cost: 0 }
     }
 
     /// Adds a read. Returns false if that would exceed the cost limit.
@@ -52,7 +49,6 @@ impl PendingReads {
             return None;
         }
 
-        self.may_overlap = max_inflight > 1;
         self.last_id += 1;
         self.confirming.push_back((self.last_id, core::mem::take(&mut self.next_group)));
         Some(self.last_id)
@@ -75,21 +71,6 @@ impl PendingReads {
 
     pub(crate) fn len(&self) -> usize {
         self.confirming.iter().map(|(_, reads)| reads.len()).sum::<usize>() + self.next_group.len()
-    }
-}
-
-/// Hashes only the current confirmation's reads, without its ID, unless confirmations overlap.
-impl Hash for PendingReads {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        let Self { may_overlap, last_id, confirming, next_group, total_cost } = self;
-
-        last_id.hash(state);
-        if *may_overlap {
-            confirming.hash(state);
-        } else {
-            confirming.front().map_or(&[][..], |(_, reads)| reads).hash(state);
-        }
-        (next_group, total_cost).hash(state);
     }
 }
 

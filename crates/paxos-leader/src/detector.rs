@@ -24,8 +24,6 @@
 //! The third kind (*constrained election*) doesn't depend on the detector. In Multi-Paxos, a node can be elected even
 //! if it has missed the latest slots. In Raft, it can't.
 
-use core::hash::{Hash, Hasher};
-
 use paxos_messages::multi::Timer;
 use paxos_process::{Awaited, Effects, NodeId, NodeSet, Wait};
 use paxos_quorums::{Joint, Quorums};
@@ -57,19 +55,9 @@ pub struct Detector {
     followed: NodeSet,
     /// Whether an election was requested but has been postponed, because this node may not vote for itself yet.
     eager: bool,
+    /// Whether this node probes at startup as well as after a timeout.
     #[cfg_attr(feature = "serde", serde(skip))]
-    first_probe: ProbesAtStart,
-}
-
-/// Whether a node probes at startup as well as after a timeout.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct ProbesAtStart(bool);
-
-/// Adds nothing to the hash.
-impl Hash for ProbesAtStart {
-    fn hash<H: Hasher>(&self, _: &mut H) {
-        let Self(_) = self;
-    }
+    probes_at_start: bool,
 }
 
 impl Detector {
@@ -87,7 +75,7 @@ impl Detector {
             started: false,
             followed: NodeSet::EMPTY,
             eager: false,
-            first_probe: ProbesAtStart(false),
+            probes_at_start: false,
         }
     }
 
@@ -115,15 +103,14 @@ impl Detector {
 
     /// Sets whether the node probes at startup.
     pub const fn set_probing_at_start(&mut self, is_enabled: bool) {
-        self.first_probe = ProbesAtStart(is_enabled);
+        self.probes_at_start = is_enabled;
     }
 
     /// Whether the node should probe right after [`start`](Self::start). With leases it doesn't, because any leases
     /// that it granted must expire first.
     #[must_use]
     pub const fn probes_at_start(&self) -> bool {
-        let ProbesAtStart(is_enabled) = self.first_probe;
-        is_enabled && !self.leased
+        self.probes_at_start && !self.leased
     }
 
     /// Starts the election timer. Call this when the node starts. With leases, the node then doesn't vote until the

@@ -8,13 +8,12 @@
 //! most about one timeout.
 
 use alloc::collections::BTreeMap;
-use core::hash::{Hash, Hasher};
 
 use paxos_messages::Slot;
 use paxos_process::NodeId;
 
 /// The pending leadership transfers, each waiting for its successor. The first successor to catch up takes over.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[doc(alias = "leadership transfer")]
 pub struct Handover {
     /// Whether the leader waits for its successor to catch up.
@@ -151,16 +150,6 @@ impl Handover {
     /// a failed transfer often causes an election, and each winner would otherwise try the same successor at once.
     pub fn cancel(&mut self) {
         self.rounds.clear();
-    }
-}
-
-/// Adds nothing to the hash unless a request or a backoff is pending.
-impl Hash for Handover {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        let Self { is_enabled: _, backs_off: _, rounds, backoffs } = self;
-        if !rounds.is_empty() || !backoffs.is_empty() {
-            (rounds, backoffs).hash(state);
-        }
     }
 }
 

@@ -5,12 +5,11 @@
 //! arrived.
 
 use alloc::collections::VecDeque;
-use core::hash::{Hash, Hasher};
 
 use paxos_process::{NodeId, NodeSet};
 
 /// The pending reads, oldest first, or `None` if rounds don't overlap.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct OverlappingReads(Option<VecDeque<PendingRead>>);
 
 /// A read that is waiting for a quorum to confirm the leader.
@@ -59,15 +58,5 @@ impl OverlappingReads {
             }
             pending.pop_front().map(|oldest| oldest.id)
         })
-    }
-}
-
-/// Adds nothing to the hash if rounds don't overlap.
-impl Hash for OverlappingReads {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        let Self(pending) = self;
-        if let Some(pending) = pending {
-            pending.hash(state);
-        }
     }
 }

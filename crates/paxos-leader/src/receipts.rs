@@ -8,13 +8,12 @@
 //! If the network reorders messages, a receipt can arrive too early. The only cost is an unnecessary retransmission.
 
 use alloc::collections::BTreeMap;
-use core::hash::{Hash, Hasher};
 
 use paxos_process::{NodeId, NodeSet};
 
 /// The receipts that a leader is waiting for: for each node, the first heartbeat round whose reply counts. A *round* is
 /// the number that a heartbeat carries. The map is absent if receipts are disabled.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Receipts(Option<BTreeMap<NodeId, u64>>);
 
 impl Receipts {
@@ -52,15 +51,5 @@ impl Receipts {
     #[must_use]
     pub fn missing(&self) -> NodeSet {
         self.0.iter().flat_map(BTreeMap::keys).copied().collect()
-    }
-}
-
-/// Adds nothing to the hash if receipts are disabled.
-impl Hash for Receipts {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        let Self(awaited_rounds) = self;
-        if let Some(awaited_rounds) = awaited_rounds {
-            awaited_rounds.hash(state);
-        }
     }
 }

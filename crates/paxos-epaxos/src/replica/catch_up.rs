@@ -7,8 +7,6 @@ use alloc::{
     vec::Vec,
 };
 
-use core::hash::{Hash, Hasher};
-
 use paxos_messages::{CommandId, Tunable, Tuning, multi::Patience};
 use paxos_process::{NodeId, NodeSet};
 
@@ -53,7 +51,7 @@ impl<C: Command> RetainedCommands<C> {
 }
 
 /// Tracks which commands the peers have committed, and this node's `Fetch` request for those that it has missed.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct CatchUp {
     /// The commands that each peer has committed, according to its latest heartbeat.
     committed_by_peer: BTreeMap<NodeId, Deps>,
@@ -66,18 +64,6 @@ pub(crate) struct CatchUp {
     requested_ids: Vec<CommandId>,
     /// The total size of the replies received since that `Fetch`.
     received_bytes: usize,
-}
-
-/// Leaves out the fields for quick fetches while that option is off.
-impl Hash for CatchUp {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        let Self { committed_by_peer, last_fetch, backoff, resets_backoff, requested_ids, received_bytes } = self;
-
-        (committed_by_peer, last_fetch, backoff).hash(state);
-        if *resets_backoff {
-            (requested_ids, received_bytes).hash(state);
-        }
-    }
 }
 
 /// This node's latest `Fetch` request.

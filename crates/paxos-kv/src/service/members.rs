@@ -40,7 +40,7 @@ impl<R: Log, S: State> Service<R, S> {
         }
 
         // If the caller measures how far each node lags, every live node counts as ready. Otherwise estimate readiness.
-        let ready_nodes = if self.tuning.0.measured { report.alive } else { report.ready() };
+        let ready_nodes = if self.tuning.measured { report.alive } else { report.ready() };
         if let Err(objection) = report.check_with(&members, ready_nodes) {
             return Some(Reply::Objection(objection));
         }

@@ -3,12 +3,10 @@
 //! Snapshots are normally triggered by the number of bytes applied, but a deletion adds very few. Without this check,
 //! the latest snapshot would keep the deleted data in memory and on disk until many more bytes were written.
 
-use core::hash::{Hash, Hasher};
-
 use crate::Options;
 
 /// Tracks the size of the state over time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct ShrinkTracker {
     /// The largest size since the state last shrank, or 0 if it has been too small to matter.
     peak_bytes: u64,
@@ -37,15 +35,5 @@ impl ShrinkTracker {
             self.peak_bytes = self.peak_bytes.max(bytes);
         }
         has_shrunk
-    }
-}
-
-/// Hashes nothing while the state is small.
-impl Hash for ShrinkTracker {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        let Self { peak_bytes, is_snapshot_urgent, times_shrunk } = self;
-        if *self != Self::INITIAL {
-            (peak_bytes, is_snapshot_urgent, times_shrunk).hash(state);
-        }
     }
 }

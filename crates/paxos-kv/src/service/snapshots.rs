@@ -53,7 +53,7 @@ impl<R: Log, S: State> Service<R, S> {
     /// Records the state's size and returns whether it has shrunk. Always returns false unless
     /// [`Tuning::shrinking`](crate::Tuning::shrinking) is enabled.
     fn detect_shrinking(&mut self) -> bool {
-        self.tuning.0.shrinking && self.shrink_tracker.record_size(self.machine.bytes(), &self.options)
+        self.tuning.shrinking && self.shrink_tracker.record_size(self.machine.bytes(), &self.options)
     }
 
     /// Returns the number of bytes to apply between `snapshot` and the next one. The log keeps these bytes in memory

@@ -1,28 +1,15 @@
 //! The service's optional optimisations. They are stored as a single value, so that copying a service's settings cannot
 //! miss one.
 
-use core::hash::{Hash, Hasher};
-
 use paxos_messages::{Tunable, Tuning};
 
 use super::{Log, Service};
 use crate::State;
 
-/// A [`Tuning`] that is left out of the service's hash.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct UnhashedTuning(pub(super) Tuning);
-
-/// Hashes nothing.
-impl Hash for UnhashedTuning {
-    fn hash<H: Hasher>(&self, _: &mut H) {
-        let Self(_) = self;
-    }
-}
-
 /// Applies the tuning to both the service and its replica.
 impl<R: Log + Tunable, S: State> Tunable for Service<R, S> {
     fn tuned(self, tuning: Tuning) -> Self {
-        Self { replica: self.replica.tuned(tuning), tuning: UnhashedTuning(tuning), ..self }
+        Self { replica: self.replica.tuned(tuning), tuning, ..self }
     }
 }
 
@@ -33,7 +20,7 @@ impl<R: Log, S: State> Service<R, S> {
     /// readiness from the number of slots that each node is missing.
     #[must_use]
     pub fn measured(mut self) -> Self {
-        self.tuning.0.measured = true;
+        self.tuning.measured = true;
         self
     }
 
@@ -42,13 +29,13 @@ impl<R: Log, S: State> Service<R, S> {
     /// that the leader's replica has the option of the same name enabled. Both are on by default.
     #[must_use]
     pub const fn with_overlapping_reads(mut self, enabled: bool) -> Self {
-        self.tuning.0.short_waits = enabled;
+        self.tuning.short_waits = enabled;
         self
     }
 
     /// Returns the maximum number of read confirmations in flight.
     pub(super) const fn max_confirmations(&self) -> usize {
-        if self.tuning.0.short_waits { self.options.pipeline } else { 1 }
+        if self.tuning.short_waits { self.options.pipeline } else { 1 }
     }
 
     /// Creates an empty node that runs on `replica` and has the same settings as this one.

@@ -1,13 +1,11 @@
 //! The nodes whose messages a learner handles: the acceptors, plus any *peers* that have only a proposer or a learner.
 
-use core::hash::{Hash, Hasher};
-
 use paxos_process::{NodeId, NodeSet, Value};
 
 use super::Learner;
 
 /// The log's proposers and learners, which need not be acceptors.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Peers(NodeSet);
 
 impl Peers {
@@ -28,12 +26,5 @@ impl<V: Value> Learner<V> {
     /// Whether `step` handles messages from `node`.
     pub(super) const fn listens_to(&self, node: NodeId) -> bool {
         self.quorums.members().contains(node) || self.peers.0.contains(node)
-    }
-}
-
-/// Hashes nothing, because the peers never change.
-impl Hash for Peers {
-    fn hash<H: Hasher>(&self, _: &mut H) {
-        let Self(_) = self;
     }
 }

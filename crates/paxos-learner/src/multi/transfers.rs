@@ -14,7 +14,6 @@
 //!    afterwards. Such a late part, or the reply to such a late request, has a 1 in 65,535 chance of fitting.
 
 use alloc::collections::BTreeMap;
-use core::hash::{Hash, Hasher};
 
 use paxos_messages::{
     Bytes, Slot,
@@ -23,7 +22,7 @@ use paxos_messages::{
 use paxos_process::{NodeId, NodeSet};
 
 /// The nodes with which a learner has started snapshot transfers.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Transfers {
     /// Whether all snapshots of a slot are byte-identical. If so, the other fields are unused.
     pub(super) snapshots_are_equal: bool,
@@ -100,16 +99,6 @@ fn first_length(state: &Bytes) -> usize {
 /// Whether this is an opening part: a short or empty first part that is the entire reply to a request (rules 2 and 3).
 pub(super) fn is_opening_part(part: &SnapshotPart) -> bool {
     part.offset == 0 && part.part.len() < PART && part.total > PART as u64
-}
-
-/// Hashes nothing unless there is a multi-part transfer.
-impl Hash for Transfers {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        let Self { snapshots_are_equal: _, sender, started } = self;
-        if sender.is_some() || !started.is_empty() {
-            (sender, started).hash(state);
-        }
-    }
 }
 
 /// After this many unanswered retries, a receiver discards its parts and asks another node.

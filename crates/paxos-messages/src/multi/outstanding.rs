@@ -1,7 +1,6 @@
 //! Loss detection: distinguishes a lossy link from a slow one, so that a node retries only what was probably lost.
 
 use alloc::collections::{BTreeMap, BTreeSet};
-use core::hash::{Hash, Hasher};
 
 use super::Patience;
 
@@ -19,7 +18,7 @@ use super::Patience;
 ///
 /// Items must first be sent in the order of their numbers. A protocol has no clock, so the node calls
 /// [`tick`](Self::tick) at regular intervals, and all times are measured in these ticks.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[doc(alias = "loss detection")]
 pub struct Outstanding {
     /// The items that have been sent but haven't arrived, by number.
@@ -192,28 +191,6 @@ impl Outstanding {
 
 /// The maximum number of items that a timeout retries without evidence that they are lost.
 const MAX_BLIND_RETRIES: usize = 32;
-
-/// Adds nothing to the hash in the initial state.
-impl Hash for Outstanding {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        let Self {
-            items,
-            due,
-            sent_end,
-            arrived_end,
-            arrived_end_at_last_tick,
-            round_trip_ticks,
-            has_heard_since_tick,
-            second_item_at_timeout,
-            backoff,
-        } = self;
-
-        if *self != Self::new() {
-            (items, due, sent_end, arrived_end, arrived_end_at_last_tick).hash(state);
-            (round_trip_ticks, has_heard_since_tick, second_item_at_timeout, backoff).hash(state);
-        }
-    }
-}
 
 #[cfg(test)]
 mod tests {

@@ -37,7 +37,7 @@ pub(crate) struct LongElection {
 }
 
 /// The state of the wait for one acceptor's pages. All times are in heartbeat intervals.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct PageWait {
     /// The time since the latest request, or since its first retransmission.
     elapsed: u32,
@@ -208,18 +208,6 @@ impl Hash for LongElection {
         let Self { is_enabled: _, received_pages, page_waits, stalled_intervals } = self;
         if !received_pages.is_empty() {
             (received_pages, page_waits, stalled_intervals).hash(state);
-        }
-    }
-}
-
-/// Omits the fields for loss detection while they are unused, for the same reason.
-impl Hash for PageWait {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        let Self { elapsed, round_trip, retransmitted_at, silence, timeout, is_idle } = self;
-
-        (elapsed, round_trip, retransmitted_at).hash(state);
-        if *silence > 0 || *timeout > 0 || *is_idle {
-            (silence, timeout, is_idle).hash(state);
         }
     }
 }

@@ -5,7 +5,6 @@
 //! before that heartbeat.
 
 use alloc::{collections::BTreeMap, vec::Vec};
-use core::hash::{Hash, Hasher};
 
 use paxos_leader::Receipts;
 use paxos_messages::{
@@ -17,7 +16,7 @@ use paxos_process::{NodeId, NodeSet, Value};
 use crate::Replica;
 
 /// What a leader has sent that may still be in flight.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct InFlight {
     /// The receipts for proposals. If these are disabled, the other fields are unused.
     proposal_receipts: Receipts,
@@ -257,28 +256,3 @@ impl<V: Value> Replica<V> {
 /// The maximum number of replies that a leader tracks for one node. A limit is needed because a node that has lost its
 /// disk fetches values but sends no receipts.
 const MAX_TRACKED_REPLIES: usize = 256;
-
-/// Adds nothing to the hash if receipts are disabled.
-impl Hash for InFlight {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        let Self {
-            proposal_receipts,
-            page_receipts,
-            page_ends,
-            detects_loss: _,
-            replies,
-            tolerates_delays: _,
-            kept_transfer,
-        } = self;
-
-        if proposal_receipts.are_on() {
-            (proposal_receipts, page_receipts, page_ends).hash(state);
-        }
-        if !replies.is_empty() {
-            replies.hash(state);
-        }
-        if let Some(transfer) = kept_transfer {
-            transfer.hash(state);
-        }
-    }
-}

@@ -3,14 +3,12 @@
 //! A replica with the `catch_up_first` option doesn't need this limit, because it keeps serving until the target has
 //! caught up.
 
-use core::hash::{Hash, Hasher};
-
 use paxos_process::{NodeId, Value};
 
 use crate::Replica;
 
 /// Who decides whether the target of a transfer is sufficiently up to date.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum LagCheck {
     /// The replica decides. It has no clock and the target's latest report may be stale, so it tolerates a fixed number
     /// of missing slots.
@@ -50,9 +48,4 @@ impl<V: Value> Replica<V> {
         let max_lag = self.options.window.max(fetchable_lag);
         self.detector.is_alive(node) && lag <= max_lag
     }
-}
-
-/// Adds nothing to the hash.
-impl Hash for LagCheck {
-    fn hash<H: Hasher>(&self, _: &mut H) {}
 }

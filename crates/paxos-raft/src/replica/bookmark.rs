@@ -4,15 +4,13 @@
 //! a driver can store a *bookmark*: the position after the committed entries. It doesn't have to be synced, because an
 //! older bookmark is still correct.
 
-use core::hash::{Hash, Hasher};
-
 use paxos_messages::Slot;
 use paxos_process::Value;
 
 use crate::{Effects, Position, Replica};
 
 /// The bookmark that was saved before the restart. It is consumed when the node starts.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Bookmark(Option<Position>);
 
 impl Bookmark {
@@ -46,16 +44,6 @@ impl<V: Value> Replica<V> {
             let commit_index = bookmark.end;
             let stored_by_all = Slot(0); // a bookmark says nothing about the other nodes
             self.learn_from_leader(bookmark.end, commit_index, stored_by_all, out);
-        }
-    }
-}
-
-/// Hashes nothing if there is no bookmark.
-impl Hash for Bookmark {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        let Self(position) = self;
-        if let Some(position) = position {
-            position.hash(state);
         }
     }
 }

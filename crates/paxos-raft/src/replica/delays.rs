@@ -12,7 +12,6 @@
 
 use alloc::collections::BTreeMap;
 use core::{
-    hash::{Hash, Hasher},
     ops::Range,
 };
 
@@ -25,7 +24,7 @@ use paxos_process::{NodeId, NodeSet, Value};
 use crate::{Effects, Message, Replica};
 
 /// What a node knows about the gaps that delayed or lost entries have left in the current term.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Delays<V> {
     is_enabled: bool,
     /// On a follower: the early messages and their sender, by the slot of their first entry.
@@ -189,16 +188,6 @@ impl<V: Value> Replica<V> {
     pub(crate) fn notify_part_acknowledged(&mut self, from: NodeId) {
         if self.delays.is_enabled && self.leads().is_some() {
             self.detector.alive(from);
-        }
-    }
-}
-
-/// Hashes nothing in the initial state.
-impl<V: Hash> Hash for Delays<V> {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        let Self { is_enabled: _, early_messages, pipelines } = self;
-        if !early_messages.is_empty() || !pipelines.is_empty() {
-            (early_messages, pipelines).hash(state);
         }
     }
 }

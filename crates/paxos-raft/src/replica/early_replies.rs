@@ -6,15 +6,13 @@
 //! that message arrives only after the sync. An early reply just repeats what such a message has claimed in the same
 //! term. The claim stays true, because a leader never replaces those entries within its term.
 
-use core::hash::{Hash, Hasher};
-
 use paxos_messages::Slot;
 use paxos_process::{NodeId, NodeSet, Value};
 
 use crate::{Effects, Message, Replica, Term};
 
 /// Whether early replies are enabled, and how much of this node's log is known to be durable.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct EarlyReplies {
     is_enabled: bool,
     /// The highest `term` and `matched` in any `Appended` that this node has received from itself.
@@ -78,15 +76,5 @@ impl<V: Value> Replica<V> {
     /// is known to be durable.
     fn durable_end(&self) -> Option<Slot> {
         self.early_replies.durable.filter(|(term, _)| *term == self.term).map(|(_, end)| end)
-    }
-}
-
-/// Hashes nothing if early replies are disabled.
-impl Hash for EarlyReplies {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        let Self { is_enabled, durable } = self;
-        if *is_enabled {
-            durable.hash(state);
-        }
     }
 }

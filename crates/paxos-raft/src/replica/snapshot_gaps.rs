@@ -158,7 +158,8 @@ impl<V: Value> Replica<V> {
     }
 }
 
-/// Hashes nothing unless a snapshot is being transferred.
+/// Hashes nothing unless a snapshot is being transferred, so that the model checker merges states that differ only in
+/// the `term` of a finished transfer.
 impl Hash for SnapshotGaps {
     fn hash<H: Hasher>(&self, state: &mut H) {
         let Self { is_enabled: _, term, transfers, early_parts } = self;

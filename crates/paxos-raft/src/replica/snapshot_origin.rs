@@ -4,14 +4,12 @@
 //! However, each term has a single leader, which leads only until it restarts and never replaces its snapshot of a
 //! given slot. A follower therefore combines only parts that arrive in the same term.
 
-use core::hash::{Hash, Hasher};
-
 use paxos_process::Value;
 
 use crate::{Replica, Term};
 
 /// Identifies the leader that sent the parts of the incoming snapshot.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct SnapshotOrigin {
     /// Whether all snapshots of a slot are byte-identical, in which case `term` is unused.
     are_snapshots_equal: bool,
@@ -22,16 +20,6 @@ pub(crate) struct SnapshotOrigin {
 impl SnapshotOrigin {
     /// The initial state, in which no parts have arrived and snapshots aren't assumed to be identical.
     pub(crate) const NONE: Self = Self { are_snapshots_equal: false, term: None };
-}
-
-/// Hashes nothing unless a multi-part snapshot is being received.
-impl Hash for SnapshotOrigin {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        let Self { are_snapshots_equal: _, term } = self;
-        if let Some(term) = term {
-            term.hash(state);
-        }
-    }
 }
 
 impl<V: Value> Replica<V> {

@@ -85,8 +85,8 @@ fn interpreter_rules_for_multi_paxos_cannot_hide_code() {
         (
             "learner",
             TRANSFERS,
-            "impl Hash for Transfers",
-            "impl Learner<u64> { } impl Hash for Transfers",
+            "impl Transfers {",
+            "impl Learner<u64> { } impl Transfers {",
             "`impl Learner",
         ),
         // The node wouldn't replay this record.

@@ -12,12 +12,6 @@ fn hash(learner: &Learner<u64>) -> u64 {
 }
 
 #[test]
-fn options_do_not_change_an_idle_learners_hash() {
-    let learner = loss_detecting_learner().with_equal_snapshots(true).with_peers(NodeSet::first(5));
-    assert_eq!(hash(&learner), hash(&new_learner()));
-}
-
-#[test]
 fn the_hash_depends_on_the_node_from_which_a_learner_is_fetching() {
     let hash_with_source = |source| {
         let mut learner = loss_detecting_learner();
