@@ -5,6 +5,9 @@ use paxos_process::{NodeId, Process};
 /// One thing that can happen next in a world. `T` is the protocol's timer type, and `Q` is its request type.
 ///
 /// Messages are identified by their index in the sorted [network](crate::World::network).
+///
+/// The model checker explores only the variants that [`World::choices`](crate::World::choices) offers. Those from
+/// `CrashKeeping` onwards occur in scripts and timed simulations.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Choice<T, Q> {
     /// The message arrives.
@@ -33,6 +36,23 @@ pub enum Choice<T, Q> {
     /// Like `Crash`, but the given number of the node's oldest unsynced records survive. This models writes that reach
     /// the disk before the sync returns.
     CrashKeeping(NodeId, usize),
+    /// A request is queued at a node, which handles it together with its next event in a single call to
+    /// [`step_all`](Process::step_all).
+    ///
+    /// Only requests can be queued, because the invariants need to see the process's state after each message.
+    Hold(NodeId, Q),
+    /// An operator backs up a node's disk.
+    Copy(NodeId),
+    /// An operator replaces a crashed node's disk with its latest backup, so the node forgets its later promises and
+    /// votes. No protocol survives this, which is why a real node stops when a peer proves that the node's disk is
+    /// out of date.
+    Restore(NodeId),
+    /// A node with no unsynced records replaces its log with a checkpoint of its running process, as a real node does.
+    /// This also persists state that has no record of its own, such as the application's snapshot.
+    Checkpoint(NodeId),
+    /// A node starts a sync and keeps running until its next `Sync` completes it. The sync covers only the records
+    /// written before this choice, and releases only the messages that aren't waiting for a later record.
+    BeginSync(NodeId),
 }
 
 impl<T, Q> Choice<T, Q> {

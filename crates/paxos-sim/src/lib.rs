@@ -8,8 +8,7 @@
 //! - [`Random`] derives them from a seed. The same seed always produces exactly the same run.
 //! - [`Script`] reads them from a text file that you write. The file also states the expected results, so it can serve
 //!   as an example, a test or a replay.
-//! - [`timed`] follows a simulated clock, and derives delays, syncs, timers and faults from a seed. Its runs can
-//!   include [`Step`]s that aren't choices.
+//! - [`timed`] follows a simulated clock, and derives delays, syncs, timers and faults from a seed.
 //! - The model checker, `paxos-check`, explores every choice.
 //!
 //! [`conformance`](mod@conformance) uses runs on the simulated clock to check that a protocol follows the rules of
@@ -83,7 +82,6 @@ mod random;
 mod record;
 mod script;
 mod slot_voters;
-mod step;
 #[cfg(feature = "random")]
 mod trace;
 mod watch;
@@ -101,16 +99,15 @@ pub use choice::{Choice, ChoiceOf};
 pub use diagram::Diagram;
 pub use golden::golden;
 pub use invariants::{History, Invariant};
-pub use minimise::{Smaller, minimise, minimise_steps, minimise_within};
+pub use minimise::{Smaller, minimise, minimise_within};
 pub use paxos_messages::{Tunable, Tuning};
 #[cfg(feature = "random")]
 pub use paxos_run::Recorder;
 pub use paxos_run::{Disk, Loopback, Scriptable, Setting};
 #[cfg(feature = "random")]
 pub use random::{Random, Tally};
-pub use script::{Command, Header, Links, Replayed, Script, ScriptError, Which, write_path, write_steps};
+pub use script::{Command, Header, Links, Replayed, Script, ScriptError, Which, write_path};
 pub use slot_voters::SlotVoters;
-pub use step::{Step, StepOf};
 #[cfg(feature = "random")]
 pub use trace::Trace;
 pub use watch::{Happening, Packet, Watch};

@@ -19,10 +19,7 @@ use std::{hash::Hash, mem::discriminant};
 use paxos_messages::Observed;
 use paxos_process::NodeId;
 
-use crate::{
-    Choice, ChoiceOf, Invariant, Packet, Step, StepOf, World, panics,
-    step::{choices_to_steps, steps_to_choices},
-};
+use crate::{Choice, ChoiceOf, Invariant, Packet, World, panics};
 
 /// A minimised counterexample, as returned by [`minimise_within`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,9 +43,9 @@ pub fn minimise<P: Observed + Clone + Hash>(
     path: &[ChoiceOf<P>],
 ) -> Vec<ChoiceOf<P>> {
     let mut should_continue = |_| true;
-    let mut minimiser = Minimiser::new(initial, invariant, &choices_to_steps(path), u64::MAX, &mut should_continue);
+    let mut minimiser = Minimiser::new(initial, invariant, path, u64::MAX, &mut should_continue);
     minimiser.shrink(Matching::Exact);
-    steps_to_choices(minimiser.into_path())
+    minimiser.into_path()
 }
 
 /// Returns a shorter run that violates the same `invariant` as `path`, within a limited amount of work.
@@ -60,6 +57,7 @@ pub fn minimise<P: Observed + Clone + Hash>(
 /// # Panics
 ///
 /// If `path` is not a run from `initial`, or does not violate `invariant`.
+#[inline(never)]
 pub fn minimise_within<P: Observed + Clone + Hash>(
     initial: &World<P>,
     invariant: Invariant,
@@ -67,24 +65,6 @@ pub fn minimise_within<P: Observed + Clone + Hash>(
     budget: u64,
     should_continue: &mut dyn FnMut(usize) -> bool,
 ) -> Smaller<ChoiceOf<P>> {
-    let Smaller { path, is_least } =
-        minimise_steps(initial, invariant, &choices_to_steps(path), budget, should_continue);
-    Smaller { path: steps_to_choices(path), is_least }
-}
-
-/// Like [`minimise_within`], but for a run that consists of [`Step`]s.
-///
-/// # Panics
-///
-/// If `path` is not a run from `initial`, or does not violate `invariant`.
-#[inline(never)]
-pub fn minimise_steps<P: Observed + Clone + Hash>(
-    initial: &World<P>,
-    invariant: Invariant,
-    path: &[StepOf<P>],
-    budget: u64,
-    should_continue: &mut dyn FnMut(usize) -> bool,
-) -> Smaller<StepOf<P>> {
     let mut minimiser = Minimiser::new(initial, invariant, path, budget, should_continue);
     // Alternate between the two ways of matching messages until neither shortens the run.
     loop {
@@ -117,14 +97,14 @@ impl<'a, P: Observed + Clone + Hash> Minimiser<'a, P> {
     fn new(
         initial: &'a World<P>,
         invariant: Invariant,
-        path: &[StepOf<P>],
+        path: &[ChoiceOf<P>],
         budget: u64,
         should_continue: &'a mut dyn FnMut(usize) -> bool,
     ) -> Self {
         let mut world = initial.clone();
-        let record_step = |step: &StepOf<P>| {
+        let record_step = |step: &ChoiceOf<P>| {
             let recorded = RecordedStep::new(step.clone(), &world);
-            world.take_step(step, &mut ());
+            world.apply(step, &mut ());
             recorded
         };
         let full_run: Vec<_> = path.iter().map(record_step).collect();
@@ -135,7 +115,7 @@ impl<'a, P: Observed + Clone + Hash> Minimiser<'a, P> {
     }
 
     /// Returns the steps of the shortest run so far.
-    fn into_path(self) -> Vec<StepOf<P>> {
+    fn into_path(self) -> Vec<ChoiceOf<P>> {
         self.shortest_run.into_iter().map(|recorded| recorded.step).collect()
     }
 
@@ -148,7 +128,7 @@ impl<'a, P: Observed + Clone + Hash> Minimiser<'a, P> {
             // Removing a request changes the slots of later messages, which only `Similar` can make up for.
             if matching == Matching::Similar {
                 self.remove_in_chunks(
-                    |step| matches!(step, Step::Choose(Choice::Request(..)) | Step::Hold(..)),
+                    |step| matches!(step, Choice::Request(..) | Choice::Hold(..)),
                     matching,
                 );
             }
@@ -184,12 +164,12 @@ impl<'a, P: Observed + Clone + Hash> Minimiser<'a, P> {
     fn remove_faults(&mut self, matching: Matching) {
         use Choice::{Crash, CrashKeeping, Cut, Drop, Duplicate, Heal, Lose, Restart};
         // Related choices are grouped, because a restart is impossible without its crash, and a heal without its cut.
-        let fault_kinds: [fn(&StepOf<P>) -> bool; 5] = [
-            |step| matches!(step, Step::Choose(Lose(_))),
-            |step| matches!(step, Step::Choose(Cut(..) | Heal(..))),
-            |step| matches!(step, Step::Choose(Crash(_) | CrashKeeping(..) | Restart(_) | Lose(_))),
-            |step| matches!(step, Step::Choose(Drop(_))),
-            |step| matches!(step, Step::Choose(Duplicate(_))),
+        let fault_kinds: [fn(&ChoiceOf<P>) -> bool; 5] = [
+            |step| matches!(step, Lose(_)),
+            |step| matches!(step, Cut(..) | Heal(..)),
+            |step| matches!(step, Crash(_) | CrashKeeping(..) | Restart(_) | Lose(_)),
+            |step| matches!(step, Drop(_)),
+            |step| matches!(step, Duplicate(_)),
         ];
 
         for is_fault in fault_kinds {
@@ -211,7 +191,7 @@ impl<'a, P: Observed + Clone + Hash> Minimiser<'a, P> {
 
     /// Tries to remove the steps that satisfy `is_removable` in chunks: first halves, then quarters, and so on down to
     /// single steps. It works backwards from the last chunk, which has the fewest steps depending on it.
-    fn remove_in_chunks(&mut self, is_removable: fn(&StepOf<P>) -> bool, matching: Matching) {
+    fn remove_in_chunks(&mut self, is_removable: fn(&ChoiceOf<P>) -> bool, matching: Matching) {
         let removable_positions = |steps: &[RecordedStep<P>]| -> Vec<usize> {
             (0..steps.len()).filter(|position| is_removable(&steps[*position].step)).collect()
         };
@@ -237,7 +217,7 @@ impl<'a, P: Observed + Clone + Hash> Minimiser<'a, P> {
 /// A step together with the message that it refers to, if any. A plain step identifies its message by an index into the
 /// network, and that index can point to a different message once earlier steps are removed.
 struct RecordedStep<P: Observed> {
-    step: StepOf<P>,
+    step: ChoiceOf<P>,
     packet: Option<Packet<P::Message>>,
 }
 
@@ -255,18 +235,7 @@ enum Matching {
 impl<P: Observed> RecordedStep<P> {
     /// Whether this step involves the node `id`.
     fn involves(&self, id: NodeId) -> bool {
-        let choice = match &self.step {
-            Step::Choose(choice) => choice,
-            Step::Hold(node, _)
-            | Step::Copy(node)
-            | Step::Restore(node)
-            | Step::Checkpoint(node)
-            | Step::BeginSync(node) => {
-                return *node == id;
-            }
-        };
-
-        match choice {
+        match &self.step {
             Choice::Deliver(_) | Choice::Duplicate(_) | Choice::Drop(_) => {
                 self.packet.as_ref().is_some_and(|packet| packet.from == id || packet.to == id)
             }
@@ -276,7 +245,7 @@ impl<P: Observed> RecordedStep<P> {
             | Choice::Crash(node)
             | Choice::CrashKeeping(node, _)
             | Choice::Restart(node)
-            | Choice::Lose(node) => *node == id,
+            | Choice::Lose(node) | Choice::Hold(node, _) | Choice::Copy(node) | Choice::Restore(node) | Choice::Checkpoint(node) | Choice::BeginSync(node) => *node == id,
             Choice::Cut(from, to) | Choice::Heal(from, to) => *from == id || *to == id,
         }
     }
@@ -284,27 +253,27 @@ impl<P: Observed> RecordedStep<P> {
 
 impl<P: Observed + Clone + Hash> RecordedStep<P> {
     /// Pairs `step` with its message. `world` is the state before the step.
-    fn new(step: StepOf<P>, world: &World<P>) -> Self {
-        let index = if let Step::Choose(choice) = &step { choice.message_index() } else { None };
+    fn new(step: ChoiceOf<P>, world: &World<P>) -> Self {
+        let index = step.message_index();
         Self { step, packet: index.map(|index| world.network()[index].clone()) }
     }
 
     /// Returns the equivalent step in `world`, or `None` if it isn't possible there.
-    fn resolve_in(&self, world: &World<P>, matching: Matching) -> Option<StepOf<P>> {
+    fn resolve_in(&self, world: &World<P>, matching: Matching) -> Option<ChoiceOf<P>> {
         let find_index = || find_packet(world.network(), self.packet.as_ref()?, matching);
         let step = match &self.step {
-            Step::Choose(Choice::Deliver(_)) => Step::Choose(Choice::Deliver(find_index()?)),
-            Step::Choose(Choice::Duplicate(_)) => Step::Choose(Choice::Duplicate(find_index()?)),
-            Step::Choose(Choice::Drop(_)) => Step::Choose(Choice::Drop(find_index()?)),
+            Choice::Deliver(_) => Choice::Deliver(find_index()?),
+            Choice::Duplicate(_) => Choice::Duplicate(find_index()?),
+            Choice::Drop(_) => Choice::Drop(find_index()?),
             // The node may have fewer unsynced records in this run than in the original.
-            Step::Choose(Choice::CrashKeeping(id, kept)) => match world.unsynced(*id).min(*kept) {
-                0 => Step::Choose(Choice::Crash(*id)),
-                kept => Step::Choose(Choice::CrashKeeping(*id, kept)),
+            Choice::CrashKeeping(id, kept) => match world.unsynced(*id).min(*kept) {
+                0 => Choice::Crash(*id),
+                kept => Choice::CrashKeeping(*id, kept),
             },
             other => other.clone(),
         };
 
-        world.obstacle_of_step(&step).is_none().then_some(step)
+        world.obstacle(&step).is_none().then_some(step)
     }
 }
 
@@ -341,7 +310,7 @@ fn replay<'a, P: Observed + Clone + Hash + 'a>(
         let Some(step) = recorded.resolve_in(&world, matching) else { continue };
         taken_steps.push(RecordedStep::new(step.clone(), &world));
 
-        let outcome = panics::catch(|| world.take_step(&step, &mut ()));
+        let outcome = panics::catch(|| world.apply(&step, &mut ()));
         if outcome.is_err() {
             break;
         }

@@ -25,15 +25,15 @@ pub(crate) struct Node<P: Observed> {
     pub(crate) unsynced: Vec<P::Record>,
     /// Messages that are held back until those records are durable.
     pub(crate) held_messages: Vec<HeldMessageOf<P>>,
-    /// What the sync in progress covers, if there is one. See [`Step::BeginSync`](crate::Step::BeginSync).
+    /// What the sync in progress covers, if there is one. See [`Choice::BeginSync`](crate::Choice::BeginSync).
     pub(crate) sync_in_progress: Option<SyncCoverage>,
     /// The pending timers, sorted.
     pub(crate) timers: Vec<P::Timer>,
     /// The nodes that can't reach this one, because their links to it are cut.
     pub(crate) unreachable_from: NodeSet,
-    /// Requests that will be handled together with the next event. See [`Step::Hold`](crate::Step::Hold).
+    /// Requests that will be handled together with the next event. See [`Choice::Hold`](crate::Choice::Hold).
     pub(crate) held_requests: Vec<P::Request>,
-    /// The latest backup of `disk`. See [`Step::Copy`](crate::Step::Copy).
+    /// The latest backup of `disk`. See [`Choice::Copy`](crate::Choice::Copy).
     pub(crate) disk_copy: Option<Arc<P>>,
     /// The process as it was created, before replaying any records.
     pub(crate) blank_process: Arc<P>,

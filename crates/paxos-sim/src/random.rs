@@ -285,6 +285,8 @@ impl Weights {
             Choice::Lose(_) => 2,
             // Links are cut and healed in groups by `maybe_change_links`.
             Choice::Cut(..) | Choice::Heal(..) => 0,
+            // `World::choices` never offers these.
+            Choice::Hold(..) | Choice::Copy(_) | Choice::Restore(_) | Choice::Checkpoint(_) | Choice::BeginSync(_) => 0,
         }
     }
 }
@@ -351,7 +353,7 @@ impl Tally {
             Choice::Fire(..) => self.fired += 1,
             Choice::Crash(_) | Choice::CrashKeeping(..) => self.crashes += 1,
             Choice::Cut(..) => self.cuts += 1,
-            Choice::Request(..) | Choice::Sync(_) | Choice::Restart(_) | Choice::Lose(_) | Choice::Heal(..) => {}
+            Choice::Request(..) | Choice::Sync(_) | Choice::Restart(_) | Choice::Lose(_) | Choice::Heal(..) | Choice::Hold(..) | Choice::Copy(_) | Choice::Restore(_) | Choice::Checkpoint(_) | Choice::BeginSync(_) => {}
         }
     }
 }

@@ -68,7 +68,7 @@ use paxos_process::NodeId;
 use paxos_text::LineError;
 
 pub use replay::Replayed;
-pub use write::{write_path, write_steps};
+pub use write::write_path;
 
 use crate::Invariant;
 
@@ -92,7 +92,7 @@ impl Script {
         let mut header_lines = Vec::new();
         let mut command_lines = Vec::new();
         for line in content_lines {
-            if line.instruction.is_some() {
+            if line.command.is_some() {
                 command_lines.push(line.text.as_str());
             } else {
                 header_lines.push(line.text.as_str());
@@ -109,24 +109,7 @@ pub(crate) struct Line {
     pub(crate) number: usize,
     pub(crate) text: String,
     /// `None` for header lines, comments and blank lines.
-    pub(crate) instruction: Option<Instruction>,
-}
-
-/// What a line tells a replay to do: either a [`Command`], or the [`Step`](crate::Step) with the same name as the
-/// variant.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Instruction {
-    Command(Command),
-    /// Queues the request with this text at a node.
-    Hold(NodeId, String),
-    /// Backs up a node's disk.
-    Copy(NodeId),
-    /// Replaces a crashed node's disk with its backup.
-    Restore(NodeId),
-    /// Replaces a node's log with a checkpoint.
-    Checkpoint(NodeId),
-    /// Starts a sync in the background.
-    BeginSync(NodeId),
+    pub(crate) command: Option<Command>,
 }
 
 /// A script command, which stands for one or more [`Choice`](crate::Choice)s. Its requests, timers and messages are
@@ -157,6 +140,16 @@ pub enum Command {
     Heal(Links),
     /// Syncs all disks and delivers all messages until nothing more happens.
     Stabilize,
+    /// Queues the request with this text at a node.
+    Hold(NodeId, String),
+    /// Backs up a node's disk.
+    Copy(NodeId),
+    /// Replaces a crashed node's disk with its backup.
+    Restore(NodeId),
+    /// Replaces a node's log with a checkpoint.
+    Checkpoint(NodeId),
+    /// Starts a sync in the background.
+    BeginSync(NodeId),
 }
 
 /// A message selector, which identifies the messages that a command applies to.

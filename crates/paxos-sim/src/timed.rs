@@ -55,7 +55,7 @@ use paxos_messages::Observed;
 use paxos_process::{NodeId, NodeSet, Process};
 use serde::{Serialize, de::DeserializeOwned};
 
-use crate::{ChoiceOf, Happening, Invariant, Packet, Setting, StepOf, Watch, World, step::steps_to_choices};
+use crate::{ChoiceOf, Happening, Invariant, Packet, Setting, Watch, World};
 
 pub use agenda::Agenda;
 pub use aim::Aim;
@@ -291,9 +291,7 @@ impl fmt::Display for Violation {
 /// A finished run.
 #[derive(Debug)]
 pub struct Run<S: System + ?Sized> {
-    /// The choices that were made. They may not be enough to reproduce the run if the system
-    /// [combines messages](System::joins), has [targeted faults](System::aims) or
-    /// [works during syncs](System::works_during_syncs). Use [`simulate_steps`] in that case.
+    /// The choices that were made. Applying them to a new [`World`] reproduces the run.
     pub path: Vec<ChoiceOf<S::Process>>,
     /// The number of choices in the fault phase, which is the part of `path` before the faults ended.
     pub broken: usize,
@@ -346,37 +344,12 @@ pub fn simulate_under<S: System>(
     seed: u64,
     watch: &mut dyn Watch<S::Process>,
 ) -> Run<S> {
-    let (run, steps) = run_engine(system, conditions, seed, watch);
-    Run { path: steps_to_choices(steps), ..run }
-}
-
-/// Like [`simulate_under`], but also returns the steps needed to replay the run in a [`World`].
-///
-/// # Panics
-///
-/// In the same cases as [`simulate_under`].
-pub fn simulate_steps<S: System>(
-    system: &S,
-    conditions: Conditions,
-    seed: u64,
-    watch: &mut dyn Watch<S::Process>,
-) -> (Run<S>, Vec<StepOf<S::Process>>) {
-    let (run, steps) = run_engine(system, conditions, seed, watch);
-    (Run { path: steps_to_choices(steps.clone()), ..run }, steps)
-}
-
-/// Runs the engine with `system` as a trait object. Most systems contain a closure and therefore have a unique type.
-/// Erasing that type means that the engine, which is large, is compiled only once per process and workload.
-fn run_engine<S: System>(
-    system: &S,
-    conditions: Conditions,
-    seed: u64,
-    watch: &mut dyn Watch<S::Process>,
-) -> (Run<S>, Vec<StepOf<S::Process>>) {
+    // Most systems contain a closure and therefore have a unique type. Erasing that type means that the engine, which
+    // is large, is compiled only once per process and workload.
     let system: &dyn System<Process = S::Process, Load = S::Load> = system;
-    let (run, steps) = Engine::new(system, conditions, seed, watch).run();
+    let run = Engine::new(system, conditions, seed, watch).run();
 
     // Rebuild the run to change its type parameter from the trait object back to `S`.
     let Run { path, broken, world, load, counts, violation, time, healing } = run;
-    (Run { path, broken, world, load, counts, violation, time, healing }, steps)
+    Run { path, broken, world, load, counts, violation, time, healing }
 }

@@ -38,7 +38,7 @@ pub enum Happening<'a, P: Observed> {
     /// A node wrote a record, which becomes durable when the node syncs.
     Wrote(NodeId, &'a P::Record),
     /// A node completed a sync. All its records are now durable, except any written after a
-    /// [`Step::BeginSync`](crate::Step::BeginSync).
+    /// [`Choice::BeginSync`](crate::Choice::BeginSync).
     Synced(NodeId),
     /// A node delivered an output to its application.
     Told(NodeId, &'a P::Output),

@@ -3,10 +3,10 @@
 //! afterwards. The model checker *searches* all the worlds that these choices lead to.
 
 mod commuting;
+mod disks;
 mod driver;
 mod endless;
 mod links;
-mod steps;
 
 use std::{
     hash::{Hash, Hasher},
@@ -189,7 +189,7 @@ impl<P: Observed + Clone + Hash> World<P> {
             Choice::Sync(id) => {
                 require_up(id).or_else(|| (!self.has_unsynced(*id)).then(|| format!("{id} has nothing to sync")))
             }
-            Choice::Request(id, _) | Choice::Crash(id) => require_up(id),
+            Choice::Request(id, _) | Choice::Hold(id, _) | Choice::Crash(id) => require_up(id),
             Choice::CrashKeeping(id, kept_records) => require_up(id).or_else(|| {
                 let unsynced = self.unsynced(*id);
                 (*kept_records > unsynced)
@@ -203,6 +203,20 @@ impl<P: Observed + Clone + Hash> World<P> {
                 replacement.is_none().then(|| "this protocol can't recover from a lost disk".to_owned())
             }),
             Choice::Cut(from, to) | Choice::Heal(from, to) => self.link_obstacle(choice, *from, *to),
+            Choice::Copy(id) => self.position(*id).is_none().then(|| format!("there is no node {id}")),
+            Choice::Restore(id) => require_down(id).or_else(|| {
+                let has_no_copy = self.disk_copy(*id).is_none();
+                has_no_copy.then(|| format!("there is no copy of {id}'s disk\nhelp: make one earlier with `copy {id}`"))
+            }),
+            Choice::Checkpoint(id) => require_up(id).or_else(|| {
+                self.has_unsynced(*id)
+                    .then(|| format!("{id} has unsynced records\nhelp: add `sync {id}` before this line"))
+            }),
+            Choice::BeginSync(id) => self.obstacle(&Choice::Sync(*id)).or_else(|| {
+                let sync_in_progress = self.nodes[self.expect_position(*id)].sync_in_progress;
+                sync_in_progress
+                    .map(|_| format!("{id} is already syncing\nhelp: finish that sync with `sync {id}` first"))
+            }),
         }
     }
 
@@ -218,7 +232,7 @@ impl<P: Observed + Clone + Hash> World<P> {
 
     /// The body of [`apply`](Self::apply), which is compiled once per protocol rather than once per observer.
     #[inline(never)]
-    fn apply_dyn(&mut self, choice: &ChoiceOf<P>, watch: &mut dyn Watch<P>) {
+    pub(crate) fn apply_dyn(&mut self, choice: &ChoiceOf<P>, watch: &mut dyn Watch<P>) {
         match choice {
             Choice::Deliver(index) => {
                 let packet = self.remove_packet(*index);
@@ -252,6 +266,14 @@ impl<P: Observed + Clone + Hash> World<P> {
             Choice::Lose(id) => self.lose_disk(self.expect_position(*id), watch),
             Choice::Cut(from, to) => self.cut_link(*from, *to, watch),
             Choice::Heal(from, to) => self.heal_link(*from, *to, watch),
+            Choice::Hold(id, request) => {
+                self.record_request(*id, request, watch);
+                self.node_mut(self.expect_position(*id)).held_requests.push(request.clone());
+            }
+            Choice::Copy(id) => self.copy_disk(self.expect_position(*id)),
+            Choice::Restore(id) => self.restore_disk(self.expect_position(*id)),
+            Choice::Checkpoint(id) => self.write_checkpoint(self.expect_position(*id)),
+            Choice::BeginSync(id) => self.begin_sync(self.expect_position(*id)),
         }
     }
 
@@ -288,7 +310,8 @@ impl<P: Observed + Clone + Hash> World<P> {
         sync.or_else(|| self.network.iter().position(|packet| self.can_deliver(packet)).map(Choice::Deliver))
     }
 
-    /// Appends to `choices` every choice that is possible next within `bounds`. These never include `CrashKeeping`.
+    /// Appends to `choices` every choice that is possible next within `bounds`. These never include `CrashKeeping`
+    /// or the variants that follow it.
     ///
     /// Once no more crashes are allowed, a node with unsynced records must sync before anything else happens. This
     /// doesn't hide any behaviour, because without crashes a late sync is equivalent to a late message.

@@ -208,8 +208,12 @@ impl<P: Playable> Cluster<P::Decree> for TypedCluster<P> {
             Choice::Lose(id) => Choice::Lose(id),
             Choice::Cut(from, to) => Choice::Cut(from, to),
             Choice::Heal(from, to) => Choice::Heal(from, to),
+            Choice::Copy(id) => Choice::Copy(id),
+            Choice::Restore(id) => Choice::Restore(id),
+            Choice::Checkpoint(id) => Choice::Checkpoint(id),
+            Choice::BeginSync(id) => Choice::BeginSync(id),
             Choice::Fire(id, timer_index) => Choice::Fire(id, self.world.timers(id)[timer_index]),
-            Choice::Request(_, never) => match never {},
+            Choice::Request(_, never) | Choice::Hold(_, never) => match never {},
         };
         self.world.obstacle(&typed_choice)
     }

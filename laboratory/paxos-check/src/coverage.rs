@@ -162,7 +162,7 @@ impl Coverage {
             Choice::Crash(_) | Choice::CrashKeeping(..) => Self::CRASH,
             Choice::Lose(_) => Self::LOSS,
             Choice::Cut(..) => Self::CUT,
-            Choice::Deliver(_) | Choice::Request(..) | Choice::Sync(_) | Choice::Restart(_) | Choice::Heal(..) => {
+            Choice::Deliver(_) | Choice::Request(..) | Choice::Sync(_) | Choice::Restart(_) | Choice::Heal(..) | Choice::Hold(..) | Choice::Copy(_) | Choice::Restore(_) | Choice::Checkpoint(_) | Choice::BeginSync(_) => {
                 Self::NONE
             }
         };

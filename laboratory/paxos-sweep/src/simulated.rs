@@ -8,9 +8,9 @@ use paxos_models::simulated::{
     BasicLoad, CasLoad, CoordinationLoad, CustomLoad, EpaxosLoad, Example, KvLoad, MultiLoad, Tally,
 };
 use paxos_sim::{
-    Choice, Happening, Header, Script, Scriptable, Step, Trace, Watch as _, World, minimise_steps,
-    timed::{Conditions, Counts, System, Violation, shrink, simulate_steps, simulate_under},
-    write_steps,
+    Choice, Happening, Header, Script, Scriptable, Trace, Watch as _, World, minimise_within,
+    timed::{Conditions, Counts, System, Violation, shrink, simulate_under},
+    write_path,
 };
 
 /// Selects the results of a run that are expensive to compute, and are therefore produced only on request.
@@ -168,7 +168,8 @@ impl<S: System<Process: Scriptable, Load: LoadResults>, const IS_SCRIPTABLE: boo
             return None;
         }
 
-        let (run, mut steps) = simulate_steps(&self.system, conditions, seed, &mut ());
+        let run = simulate_under(&self.system, conditions, seed, &mut ());
+        let mut steps = run.path;
         let initial_world = World::new(self.system.setting(), |id| self.system.make(id));
         header.quorums = initial_world.setting().quorums;
 
@@ -176,13 +177,13 @@ impl<S: System<Process: Scriptable, Load: LoadResults>, const IS_SCRIPTABLE: boo
         if let Violation::Invariant(invariant) = run.violation? {
             header.expect = Some(invariant);
             if let Some(should_continue) = should_continue {
-                let minimised = minimise_steps(&initial_world, invariant, &steps, MAX_REPLAYED_STEPS, should_continue);
+                let minimised = minimise_within(&initial_world, invariant, &steps, MAX_REPLAYED_STEPS, should_continue);
                 steps = minimised.path;
                 is_minimal = Some(minimised.is_least);
             }
         }
 
-        let mut text = write_steps(&header, "", initial_world.clone(), &steps);
+        let mut text = write_path(&header, "", initial_world.clone(), &steps);
         if is_minimal.is_some() {
             // A minimised script is short, so replay it to include the results of its commands.
             text = Script::parse(&text)
@@ -195,11 +196,11 @@ impl<S: System<Process: Scriptable, Load: LoadResults>, const IS_SCRIPTABLE: boo
     }
 }
 
-const fn is_fault<T, Q>(step: &Step<T, Q>) -> bool {
-    use Choice::{Crash, CrashKeeping, Cut, Drop, Duplicate, Lose};
+const fn is_fault<T, Q>(step: &Choice<T, Q>) -> bool {
+    use Choice::{Crash, CrashKeeping, Cut, Drop, Duplicate, Lose, Restore};
     matches!(
         step,
-        Step::Choose(Drop(_) | Duplicate(_) | Crash(_) | CrashKeeping(..) | Lose(_) | Cut(..)) | Step::Restore(_)
+        Drop(_) | Duplicate(_) | Crash(_) | CrashKeeping(..) | Lose(_) | Cut(..) | Restore(_)
     )
 }
 

@@ -45,8 +45,8 @@ impl Script {
             choice_start = events.len();
         };
 
-        for instruction in self.lines.iter().filter_map(|line| line.instruction.as_ref()) {
-            let result = panics::catch(|| execute(instruction, &mut world, &mut record_event, &mut check));
+        for command in self.lines.iter().filter_map(|line| line.command.as_ref()) {
+            let result = panics::catch(|| execute(command, &mut world, &mut record_event, &mut check));
             if result.is_err() && invariant.is_none() {
                 return explain_panic(&world, events.take()).unwrap_or_default();
             }

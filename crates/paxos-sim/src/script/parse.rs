@@ -6,7 +6,7 @@ use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Rule;
 use paxos_text::without_comment;
 
-use super::{Command, Header, Instruction, Line, Links, Script, ScriptError, Which};
+use super::{Command, Header, Line, Links, Script, ScriptError, Which};
 use crate::{Disk, Loopback};
 
 /// The maximum size of a script. Handwritten scripts and runs of a few seconds are always smaller than this.
@@ -47,12 +47,12 @@ impl Script {
                 content.split_whitespace().map(|word| word.trim_end_matches(',')).filter(|word| !word.is_empty());
             let words: Vec<&str> = words.collect();
 
-            let instruction = match words.as_slice() {
+            let command = match words.as_slice() {
                 [] => None,
                 [first, ..] if first.starts_with('#') => None,
                 // `parse_line` stores a header line's setting, and returns false for any other line.
                 words if header_parser.parse_line(words).map_err(line_error)? => {
-                    if lines.iter().any(|line: &Line| line.instruction.is_some()) {
+                    if lines.iter().any(|line: &Line| line.command.is_some()) {
                         return Err(line_error(format!(
                             "`{}` must be in the header, before the first command",
                             words[0]
@@ -60,9 +60,9 @@ impl Script {
                     }
                     None
                 }
-                words => Some(parse_instruction(words, content).map_err(line_error)?),
+                words => Some(parse_command(words, content).map_err(line_error)?),
             };
-            lines.push(Line { number, text: line.to_owned(), instruction });
+            lines.push(Line { number, text: line.to_owned(), command });
         }
 
         let header = header_parser.finish().map_err(|message| ScriptError { line: 0, what: message })?;
@@ -73,7 +73,7 @@ impl Script {
     /// meaningless.
     #[must_use]
     pub fn has_commands(&self) -> bool {
-        self.lines.iter().any(|line| line.instruction.is_some())
+        self.lines.iter().any(|line| line.command.is_some())
     }
 }
 
@@ -163,17 +163,6 @@ impl HeaderParser {
 }
 
 /// Parses a line below the header. `words` is `line` split into words.
-fn parse_instruction(words: &[&str], line: &str) -> Result<Instruction, String> {
-    Ok(match words {
-        ["hold", id, _, ..] => Instruction::Hold(parse_node(id)?, skip_words(line, 2).to_owned()),
-        ["checkpoint", id] => Instruction::Checkpoint(parse_node(id)?),
-        ["begin", "sync", id] => Instruction::BeginSync(parse_node(id)?),
-        ["copy", id] => Instruction::Copy(parse_node(id)?),
-        ["restore", id] => Instruction::Restore(parse_node(id)?),
-        _ => Instruction::Command(parse_command(words, line)?),
-    })
-}
-
 fn parse_command(words: &[&str], line: &str) -> Result<Command, String> {
     Ok(match words {
         ["deliver"] => Command::Deliver(Which::All),
@@ -192,6 +181,11 @@ fn parse_command(words: &[&str], line: &str) -> Result<Command, String> {
         ["cut", nodes @ ..] if !nodes.is_empty() => Command::Cut(parse_links(nodes)?),
         ["heal", nodes @ ..] => Command::Heal(parse_links(nodes)?),
         ["stabilize"] => Command::Stabilize,
+        ["hold", id, _, ..] => Command::Hold(parse_node(id)?, skip_words(line, 2).to_owned()),
+        ["checkpoint", id] => Command::Checkpoint(parse_node(id)?),
+        ["begin", "sync", id] => Command::BeginSync(parse_node(id)?),
+        ["copy", id] => Command::Copy(parse_node(id)?),
+        ["restore", id] => Command::Restore(parse_node(id)?),
         _ => return Err(invalid_command_error(words)),
     })
 }

@@ -6,8 +6,8 @@ use std::fmt::Write as _;
 
 use paxos_process::{NodeId, NodeSet};
 
-use super::{Command, Header, Instruction, Line, Links, Script, ScriptError, Which, missing, select_message};
-use crate::{Choice, ChoiceOf, Happening, Invariant, Scriptable, Step, Watch, World, panics, world::StepLimit};
+use super::{Command, Header, Line, Links, Script, ScriptError, Which, missing, select_message};
+use crate::{Choice, ChoiceOf, Happening, Invariant, Scriptable, Watch, World, panics, world::StepLimit};
 
 /// The result of replaying a script.
 #[derive(Clone, Debug)]
@@ -37,39 +37,39 @@ impl Script {
     #[inline(never)]
     pub fn corrected<P: Scriptable>(&self, mut world: World<P>) -> Self {
         let mut has_panicked = false;
-        self.comment_out_impossible(&mut |instruction| {
+        self.comment_out_impossible(&mut |command| {
             // From a panic onwards, keep every command, so that a replay reaches the panic and reports it.
             if has_panicked {
                 return true;
             }
-            let result = panics::catch(|| execute(instruction, &mut world, &mut (), &mut |_| {}));
+            let result = panics::catch(|| execute(command, &mut world, &mut (), &mut |_| {}));
             has_panicked = result.is_err();
             !matches!(result, Ok(Err(_)))
         })
     }
 
-    /// The non-generic part of [`corrected`](Self::corrected). `try_execute` returns whether an instruction was
+    /// The non-generic part of [`corrected`](Self::corrected). `try_execute` returns whether a command was
     /// possible.
-    fn comment_out_impossible(&self, try_execute: &mut dyn FnMut(&Instruction) -> bool) -> Self {
+    fn comment_out_impossible(&self, try_execute: &mut dyn FnMut(&Command) -> bool) -> Self {
         let header = Header { mutant: None, expect: None, ..self.header.clone() };
 
         // Drop the comments above the header, which describe the mutant.
         let remaining_lines = self.lines.iter().skip_while(|line| line.text.is_empty() || line.text.starts_with('#'));
         let is_mutant_setting = |line: &&Line| {
-            line.instruction.is_none() && matches!(line.text.split_whitespace().next(), Some("mutant" | "expect"))
+            line.command.is_none() && matches!(line.text.split_whitespace().next(), Some("mutant" | "expect"))
         };
 
         let mutant_suffix =
             self.header.mutant.as_ref().map_or_else(String::new, |mutant| format!(" of mutant {mutant}"));
         let text = format!("# The script{mutant_suffix}, replayed with the correct protocol.");
-        let mut lines = vec![Line { number: 1, text, instruction: None }];
+        let mut lines = vec![Line { number: 1, text, command: None }];
         for line in remaining_lines.filter(|line| !is_mutant_setting(line)) {
-            lines.push(if line.instruction.as_ref().is_none_or(&mut *try_execute) {
+            lines.push(if line.command.as_ref().is_none_or(&mut *try_execute) {
                 line.clone()
             } else {
                 Line {
                     text: format!("# Skipped, because the correct protocol makes this step impossible: {}", line.text),
-                    instruction: None,
+                    command: None,
                     ..*line
                 }
             });
@@ -79,7 +79,7 @@ impl Script {
         lines.push(Line {
             number,
             text: "stabilize".to_owned(),
-            instruction: Some(Instruction::Command(Command::Stabilize)),
+            command: Some(Command::Stabilize),
         });
         Self { header, lines }
     }
@@ -133,10 +133,10 @@ impl Script {
         watch: &mut dyn Watch<P>,
         on_panic: OnPanic,
     ) -> Result<(Replayed<P>, Option<ScriptError>), ScriptError> {
-        let transcript = self.run_instructions(invariants, &mut |instruction, invariants| {
+        let transcript = self.run_commands(invariants, &mut |command, invariants| {
             // Other commands name the message that arrives, so a line for its arrival would be redundant.
             let show_arrivals =
-                matches!(instruction, Instruction::Command(Command::Deliver(Which::All) | Command::Stabilize));
+                matches!(command, Command::Deliver(Which::All) | Command::Stabilize);
             let mut result_lines = ResultLines::<P>::new(show_arrivals);
             let mut combined_watch = |happening: Happening<'_, P>| {
                 result_lines.add_event(&happening);
@@ -149,7 +149,7 @@ impl Script {
             let mut violations = Vec::new();
             let mut check_invariants = |world: &mut World<P>| violations.extend(world.all_newly_violated(invariants));
 
-            let mut run = || execute(instruction, &mut world, &mut combined_watch, &mut check_invariants);
+            let mut run = || execute(command, &mut world, &mut combined_watch, &mut check_invariants);
             let result = match on_panic {
                 OnPanic::Propagate => Ok(run()),
                 OnPanic::EndRun => panics::catch(run),
@@ -167,20 +167,20 @@ impl Script {
     }
 
     /// The non-generic part of a replay.
-    fn run_instructions(
+    fn run_commands(
         &self,
         invariants: &[Invariant],
-        run_instruction: RunInstruction<'_>,
+        run_command: RunCommand<'_>,
     ) -> Result<Transcript, ScriptError> {
         let mut text = String::new();
         let mut violated = Vec::new();
         let invariants: Vec<Invariant> = self.checkable(invariants).collect();
 
-        for Line { number, text: source, instruction } in &self.lines {
+        for Line { number, text: source, command } in &self.lines {
             _ = writeln!(text, "{source}");
-            let Some(instruction) = instruction else { continue };
+            let Some(command) = command else { continue };
 
-            let Executed { result_lines, violations, panic_message } = run_instruction(instruction, &invariants)
+            let Executed { result_lines, violations, panic_message } = run_command(command, &invariants)
                 .map_err(|message| ScriptError { line: *number, what: message })?;
             text += &if panic_message.is_some() { panics::abridge(&result_lines) } else { result_lines };
 
@@ -235,48 +235,26 @@ struct Transcript {
     panic: Option<ScriptError>,
 }
 
-/// The results of one instruction.
+/// The results of one command.
 struct Executed {
     result_lines: String,
     violations: Vec<Invariant>,
     panic_message: Option<String>,
 }
 
-/// A callback that executes an instruction and checks the given invariants.
-type RunInstruction<'a> = &'a mut dyn FnMut(&Instruction, &[Invariant]) -> Result<Executed, String>;
+/// A callback that executes a command and checks the given invariants.
+type RunCommand<'a> = &'a mut dyn FnMut(&Command, &[Invariant]) -> Result<Executed, String>;
 
-/// Executes one instruction in `world`, or returns the reason why it is impossible. `after_choice` is passed on to
-/// [`execute_command`].
+/// Makes the choices that `command` stands for, or returns the reason why it is impossible. Calls `after_choice` after
+/// each one, except when cutting or healing a group of links, or queuing a request for the next choice.
 pub(super) fn execute<P: Scriptable>(
-    instruction: &Instruction,
-    world: &mut World<P>,
-    watch: &mut dyn Watch<P>,
-    after_choice: &mut dyn FnMut(&mut World<P>),
-) -> Result<(), String> {
-    let step = match instruction {
-        Instruction::Command(command) => return execute_command(command, world, watch, after_choice),
-        Instruction::Hold(id, request) => Step::Hold(*id, request.parse().map_err(|error| format!("{error}"))?),
-        Instruction::Checkpoint(id) => Step::Checkpoint(*id),
-        Instruction::BeginSync(id) => Step::BeginSync(*id),
-        Instruction::Copy(id) => Step::Copy(*id),
-        Instruction::Restore(id) => Step::Restore(*id),
-    };
-
-    if let Some(obstacle) = world.obstacle_of_step(&step) {
-        return Err(obstacle);
-    }
-    world.take_step(&step, watch);
-    Ok(())
-}
-
-/// Makes the choices that `command` stands for. Calls `after_choice` after each one, except when cutting or healing a
-/// group of links.
-fn execute_command<P: Scriptable>(
     command: &Command,
     world: &mut World<P>,
     watch: &mut dyn Watch<P>,
     after_choice: &mut dyn FnMut(&mut World<P>),
 ) -> Result<(), String> {
+    let parse_request = |text: &str| text.parse::<P::Request>().map_err(|error| error.to_string());
+
     let choice = match command {
         Command::Stabilize => {
             let mut limit = StepLimit::of(world);
@@ -313,7 +291,8 @@ fn execute_command<P: Scriptable>(
         Command::Deliver(selector) => Choice::Deliver(find_message(selector, world)?),
         Command::Duplicate(selector) => Choice::Duplicate(find_message(selector, world)?),
         Command::Drop(selector) => Choice::Drop(find_message(selector, world)?),
-        Command::Request(id, request) => Choice::Request(*id, request.parse().map_err(|error| format!("{error}"))?),
+        Command::Request(id, request) => Choice::Request(*id, parse_request(request)?),
+        Command::Hold(id, request) => return world.try_apply(&Choice::Hold(*id, parse_request(request)?), watch),
         Command::Fire(id, name) => {
             let timer = world.timers(*id).iter().find(|timer| timer.to_string() == *name);
             Choice::Fire(*id, *timer.ok_or_else(|| missing::timer_error(world, *id, name))?)
@@ -323,6 +302,10 @@ fn execute_command<P: Scriptable>(
         Command::Crash(id, kept_records) => Choice::CrashKeeping(*id, *kept_records),
         Command::Restart(id) => Choice::Restart(*id),
         Command::Lose(id) => Choice::Lose(*id),
+        Command::Copy(id) => Choice::Copy(*id),
+        Command::Restore(id) => Choice::Restore(*id),
+        Command::Checkpoint(id) => Choice::Checkpoint(*id),
+        Command::BeginSync(id) => Choice::BeginSync(*id),
     };
 
     world.try_apply(&choice, watch)?;

@@ -12,13 +12,7 @@ fn parse_error(text: &str) -> String {
 /// Parses `text` as the body of a three-node script and returns its commands.
 fn parse_commands(text: &str) -> Vec<Command> {
     let script = Script::parse(&format!("{HEADER}{text}")).unwrap_or_else(|error| panic!("{text:?}: {error}"));
-    let instructions = script.lines.into_iter().filter_map(|line| line.instruction);
-    instructions
-        .filter_map(|instruction| match instruction {
-            Instruction::Command(command) => Some(command),
-            _ => None,
-        })
-        .collect()
+    script.lines.into_iter().filter_map(|line| line.command).collect()
 }
 
 #[test]

@@ -5,8 +5,8 @@ use std::fmt::Write as _;
 
 use paxos_quorums::Rule;
 
-use super::{Command, Header, Instruction, Script, Which, replay::find_message};
-use crate::{Choice, ChoiceOf, Disk, Loopback, Scriptable, Step, StepOf, World, step::choices_to_steps};
+use super::{Command, Header, Script, Which, replay::find_message};
+use crate::{Choice, ChoiceOf, Disk, Loopback, Scriptable, World};
 
 /// Returns a script that replays `path`, with `description` as its opening comment. `world` must be a new world that
 /// matches `header`.
@@ -17,21 +17,12 @@ use crate::{Choice, ChoiceOf, Disk, Loopback, Scriptable, Step, StepOf, World, s
 /// # Panics
 ///
 /// If `path` is not a valid run of that world.
-pub fn write_path<P: Scriptable>(header: &Header, description: &str, world: World<P>, path: &[ChoiceOf<P>]) -> String {
-    write_steps(header, description, world, &choices_to_steps(path))
-}
-
-/// Like [`write_path`], but for a run that consists of [`Step`]s.
-///
-/// # Panics
-///
-/// If `steps` is not a valid run of that world.
 #[inline(never)]
-pub fn write_steps<P: Scriptable>(
+pub fn write_path<P: Scriptable>(
     header: &Header,
     description: &str,
     mut world: World<P>,
-    steps: &[StepOf<P>],
+    path: &[ChoiceOf<P>],
 ) -> String {
     let mut text = String::new();
     for line in description.lines() {
@@ -39,8 +30,8 @@ pub fn write_steps<P: Scriptable>(
     }
     text += &format_header(header);
 
-    // The world follows along, because a step's message index refers to the network at that point in the run.
-    for (position, step) in steps.iter().enumerate() {
+    // The world follows along, because a choice's message index refers to the network at that point in the run.
+    for (position, choice) in path.iter().enumerate() {
         let format_selector = |index: &usize| {
             let packet = &world.network()[*index];
             let selector = format!("{} {} {}", packet.from, packet.to, packet.message);
@@ -53,7 +44,7 @@ pub fn write_steps<P: Scriptable>(
             }
         };
 
-        let format_choice = |choice: &ChoiceOf<P>| match choice {
+        let line = match choice {
             Choice::Deliver(index) => format!("deliver {}", format_selector(index)),
             Choice::Duplicate(index) => format!("duplicate {}", format_selector(index)),
             Choice::Drop(index) => format!("drop {}", format_selector(index)),
@@ -66,21 +57,17 @@ pub fn write_steps<P: Scriptable>(
             Choice::Lose(id) => format!("lose {id}"),
             Choice::Cut(from, to) => format!("cut {from} {to}"),
             Choice::Heal(from, to) => format!("heal {from} {to}"),
-        };
-
-        let line = match step {
-            Step::Choose(choice) => format_choice(choice),
-            Step::Hold(id, request) => format!("hold {id} {request}"),
-            Step::Checkpoint(id) => format!("checkpoint {id}"),
-            Step::BeginSync(id) => format!("begin sync {id}"),
-            Step::Copy(id) => format!("copy {id}"),
-            Step::Restore(id) => format!("restore {id}"),
+            Choice::Hold(id, request) => format!("hold {id} {request}"),
+            Choice::Checkpoint(id) => format!("checkpoint {id}"),
+            Choice::BeginSync(id) => format!("begin sync {id}"),
+            Choice::Copy(id) => format!("copy {id}"),
+            Choice::Restore(id) => format!("restore {id}"),
         };
         _ = writeln!(text, "{line}");
 
-        // No line depends on the result of the last step, so it isn't taken, in case it makes a process panic.
-        if position + 1 < steps.len() || world.obstacle_of_step(step).is_some() {
-            world.take_step(step, &mut ());
+        // No line depends on the result of the last choice, so it isn't made, in case it makes a process panic.
+        if position + 1 < path.len() || world.obstacle(choice).is_some() {
+            world.apply(choice, &mut ());
         }
     }
 
@@ -91,8 +78,8 @@ pub fn write_steps<P: Scriptable>(
 fn parse_as_selector(text: &str) -> Option<Which> {
     // Parse a minimal script in which the command follows two header lines.
     let script = Script::parse(&format!("protocol any\nnodes 1\ndeliver {text}")).ok()?;
-    match script.lines.into_iter().nth(2)?.instruction? {
-        Instruction::Command(Command::Deliver(selector)) => Some(selector),
+    match script.lines.into_iter().nth(2)?.command? {
+        Command::Deliver(selector) => Some(selector),
         _ => None,
     }
 }

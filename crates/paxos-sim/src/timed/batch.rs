@@ -20,7 +20,7 @@ use super::{
     engine::Engine,
     machine::{CollectedEvents, InboxEvent, Machine, SimEvent, Work},
 };
-use crate::{Choice, Step, world::StepLimit};
+use crate::{Choice, world::StepLimit};
 
 impl<S: System + ?Sized> Engine<'_, S> {
     /// Submits a request of size `bytes` to a node. If the node is down, the request is lost and this returns false.
@@ -241,7 +241,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
             }
             // Queue the request, so that the process can combine its messages with those of the next event.
             InboxEvent::Request(request, _) if has_more && self.system.joins() && self.next_event_is_step(position) => {
-                self.take_step(Step::Hold(id, request));
+                self.apply(Choice::Hold(id, request));
             }
             InboxEvent::Request(request, _) => self.apply(Choice::Request(id, request)),
             InboxEvent::Fire(timer, generation) if self.is_timer_active(position, timer, generation) => {

@@ -204,7 +204,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
             return;
         }
 
-        self.fault_phase_end = Some(FaultPhaseEnd { at: self.now, step_count: self.steps.len() });
+        self.fault_phase_end = Some(FaultPhaseEnd { at: self.now, choice_count: self.path.len() });
         self.load.mended(Duration::from_nanos(self.now));
 
         for (from, to) in self.world.cut_links() {

@@ -26,7 +26,7 @@ use super::{
     },
     storage::SimulatedLog,
 };
-use crate::{Choice, ChoiceOf, Disk, Happening, Invariant, Packet, Step, StepOf, Watch, World, world::StepLimit};
+use crate::{Choice, ChoiceOf, Disk, Happening, Invariant, Packet, Watch, World, world::StepLimit};
 
 /// A simulated cluster with a virtual clock.
 ///
@@ -59,8 +59,8 @@ pub struct Engine<'a, S: System + ?Sized> {
     pub(super) clogged_until: Vec<Time>,
     /// The workload: the nodes' applications and clients.
     pub load: S::Load,
-    /// The steps taken so far. Empty if the run is only a measurement.
-    pub(super) steps: Vec<StepOf<S::Process>>,
+    /// The choices made so far. Empty if the run is only a measurement.
+    pub(super) path: Vec<ChoiceOf<S::Process>>,
     pub(super) counts: Counts,
     pub(super) observations: Observations<S::Process>,
     /// Whether the protocol has a rule for recovering from a lost disk.
@@ -164,7 +164,7 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
             last_arrival: vec![0; members.len() * members.len()],
             clogged_until: vec![0; members.len() * members.len()],
             load: system.load(seed),
-            steps: Vec::new(),
+            path: Vec::new(),
             counts,
             observations: Observations::new(),
             has_recovery_rule,
@@ -201,10 +201,9 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
         }
     }
 
-    /// Runs the cluster with random faults until it has recovered from them. The steps are returned separately, and the
-    /// `path` in the returned `Run` is empty.
+    /// Runs the cluster with random faults until it has recovered from them.
     #[inline(never)]
-    pub(super) fn run(mut self) -> (Run<S>, Vec<StepOf<S::Process>>) {
+    pub(super) fn run(mut self) -> Run<S> {
         let limits = self.system.limits();
         self.schedule_initial_events(nanoseconds(limits.faults).min(self.conditions.lasting));
 
@@ -229,7 +228,7 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
                 if recovery_time > limits.healing || self.load.has_recovered(self.survivors(), &self.world) {
                     break;
                 }
-            } else if self.steps.len() >= limits.choices {
+            } else if self.path.len() >= limits.choices {
                 self.end_faults();
             }
         }
@@ -241,26 +240,11 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
             self.violation = self.load.complaint(&self.world).map(Violation::Complaint);
         }
 
-        self.counts.choices = self.steps.len() as u64;
-        let Self { steps, world, load, counts, violation, now, fault_phase_end: faults_ended, .. } = self;
-        let fault_phase = &steps[..faults_ended.map_or(steps.len(), |phase_end| phase_end.step_count)];
-        // Count only the steps that become choices in a run's path.
-        let fault_phase_choices =
-            fault_phase.iter().filter(|step| matches!(step, Step::Choose(_) | Step::Hold(..))).count();
+        self.counts.choices = self.path.len() as u64;
+        let Self { path, world, load, counts, violation, now, fault_phase_end: faults_ended, .. } = self;
+        let broken = faults_ended.map_or(path.len(), |phase_end| phase_end.choice_count);
         let time = Duration::from_nanos(now);
-        (
-            Run {
-                path: Vec::new(),
-                broken: fault_phase_choices,
-                world,
-                load,
-                counts,
-                violation,
-                time,
-                healing: recovery_time,
-            },
-            steps,
-        )
+        Run { path, broken, world, load, counts, violation, time, healing: recovery_time }
     }
 
     /// Schedules the first requests, the first fault of each kind, and the end of the fault phase.
@@ -295,18 +279,6 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
     #[must_use]
     pub const fn world(&self) -> &World<S::Process> {
         &self.world
-    }
-
-    /// The number of events of each kind.
-    #[must_use]
-    pub const fn counts(&self) -> &Counts {
-        &self.counts
-    }
-
-    /// The first violation found, if any. The world doesn't change after a violation.
-    #[must_use]
-    pub const fn violation(&self) -> Option<&Violation> {
-        self.violation.as_ref()
     }
 
     /// Handles the next event if it is due before `end`, and returns true. Otherwise advances the clock to `end` and
@@ -432,18 +404,14 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
         }
     }
 
-    pub(super) fn apply(&mut self, choice: ChoiceOf<S::Process>) {
-        self.take_step(Step::Choose(choice));
-    }
-
-    /// Applies a step to the world, checks the invariants and sends the resulting messages. Does nothing after a
+    /// Applies a choice to the world, checks the invariants and sends the resulting messages. Does nothing after a
     /// violation.
-    pub(super) fn take_step(&mut self, step: StepOf<S::Process>) {
+    pub(super) fn apply(&mut self, choice: ChoiceOf<S::Process>) {
         if self.violation.is_some() {
             return;
         }
         if !self.system.is_measurement() {
-            self.steps.push(step.clone());
+            self.path.push(choice.clone());
         }
 
         let Self { system, world, watch, load, nodes, counts, observations: observed, now, .. } = self;
@@ -452,7 +420,7 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
             load.see(Duration::from_nanos(*now), &happening);
             watch.see(happening);
         };
-        world.take_step_dyn(&step, observer);
+        world.apply_dyn(&choice, observer);
 
         self.violation = self.world.newly_violated(&self.invariants).map(Violation::Invariant);
         self.send_pending();

@@ -177,8 +177,8 @@ pub(super) struct Slowdown {
 #[derive(Clone, Copy)]
 pub(super) struct FaultPhaseEnd {
     pub(super) at: Time,
-    /// The number of steps taken until then.
-    pub(super) step_count: usize,
+    /// The number of choices made until then.
+    pub(super) choice_count: usize,
 }
 
 /// A sync that the node has started but hasn't yet seen finish.

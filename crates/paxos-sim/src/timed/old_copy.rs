@@ -11,7 +11,7 @@ use paxos_messages::{Ballot, CommandId, Fact, Observed};
 use paxos_process::{MissingPast, NodeId, Past, Process};
 
 use super::{Aim, System, Violation, engine::Engine, machine::Evidence};
-use crate::{Packet, Step};
+use crate::{Choice, Packet};
 
 impl Evidence {
     /// Records the promise or proposal that a message from `peer` reveals. `has_owners` is true in Egalitarian Paxos,
@@ -81,7 +81,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
             return;
         }
 
-        let Some(copy) = self.world.disk_copy(id).cloned() else { return self.take_step(Step::Copy(id)) };
+        let Some(copy) = self.world.disk_copy(id).cloned() else { return self.apply(Choice::Copy(id)) };
         let is_caught_by_rule = self.find_missing_past(id, &copy).is_some();
         let is_provably_outdated =
             is_caught_by_rule || self.peer_evidence(id).any(|(_, evidence)| evidence.is_missing_in(id, &copy));
@@ -91,12 +91,12 @@ impl<S: System + ?Sized> Engine<'_, S> {
 
         self.counts.increment_aim(Aim::OldCopy);
         if is_caught_by_rule {
-            self.take_step(Step::Copy(id));
+            self.apply(Choice::Copy(id));
             // The node stops immediately, and the operator gives it back its own disk.
             self.crash_and_schedule_restart(position);
         } else if self.crash(position) && !self.nodes[position].is_disk_unusable {
             // The rule has missed an outdated copy, so let the node run from it and leave the rest to the invariants.
-            self.take_step(Step::Restore(id));
+            self.apply(Choice::Restore(id));
             self.reset_log(position);
             self.start_node(position);
         }

@@ -22,7 +22,7 @@ use super::{
     machine::{InboxEvent, RunningSync, SimEvent},
     storage::encode_record,
 };
-use crate::{Choice, Loopback, Step};
+use crate::{Choice, Loopback};
 
 impl<S: System + ?Sized> Engine<'_, S> {
     /// Called when a node has processed the events of a batch that began at `start`. Starts a sync if one is needed,
@@ -87,7 +87,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
                 log.start_background_sync();
             }
             self.agenda.enter(start + duration, SimEvent::SyncFinished(position, node.incarnation));
-            self.take_step(Step::BeginSync(id));
+            self.apply(Choice::BeginSync(id));
         }
         if extra_delay + stall_time > 0 {
             self.extend_fault_until(start + duration);
@@ -154,9 +154,9 @@ impl<S: System + ?Sized> Engine<'_, S> {
         self.apply_if_possible(Choice::Sync(id));
 
         if self.nodes[position].log.as_ref().is_some_and(|log| log.needs_checkpoint()) && !self.world.has_unsynced(id) {
-            // A run without targeted faults must be reproducible from its list of `Choice`s, and this step isn't one.
+            // Only runs with targeted faults make this choice. In the others, it would change the run for each seed.
             if !self.system.aims().is_empty() && self.world.is_up(id) {
-                self.take_step(Step::Checkpoint(id));
+                self.apply(Choice::Checkpoint(id));
             }
             let records: Vec<Vec<u8>> = self.world.disk(id).checkpoint().iter().map(encode_record).collect();
             if let Some(log) = &mut self.nodes[position].log {
