@@ -176,7 +176,7 @@ fn find_failures(scenario: Scenario, rules: Rules) -> (Vec<(Invariant, usize)>, 
     let mut failures = Vec::new();
 
     loop {
-        let Report { verdict, progress } = scenario.check(rules, &invariants);
+        let Report { verdict, progress, .. } = scenario.check(rules, &invariants);
         let others_hold = if failures.is_empty() { "all invariants hold" } else { "; all others hold" };
         match verdict {
             Verdict::Violated { invariant, path } => {

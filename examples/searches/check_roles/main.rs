@@ -13,7 +13,7 @@ mod schedules;
 
 use std::{env, error::Error, iter, process::ExitCode};
 
-use paxos_check::{Checkable, Exploration, Limits, SearchError, Verdict, explore};
+use paxos_check::{Checkable, Limits, Report, SearchError, Verdict, try_check};
 use paxos_messages::{Timed, Tunable as _, Tuning};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
@@ -143,10 +143,10 @@ fn search<P: Checkable + Scriptable>(mut run: Run<P>, scenario: &Scenario) -> Re
 
     let world: World<P> = run.world.with_nothing_spent();
     let limits = Limits { states: MAX_STATES, ..Limits::default() };
-    let path = match explore(&world, &scenario.bounds()?, &limits, None, |_| {}) {
-        Ok(exploration) => match exploration.report.verdict {
+    let path = match try_check(&world, &scenario.bounds()?, &limits, None, |_| {}) {
+        Ok(report) => match report.verdict {
             Verdict::Violated { path, .. } => path,
-            Verdict::Holds | Verdict::NotExhaustive => return Ok(outcome_without_failure(scenario, &exploration)),
+            Verdict::Holds | Verdict::NotExhaustive => return Ok(outcome_without_failure(scenario, &report)),
         },
         Err(SearchError::Panicked { path, .. }) => path,
         Err(error) => return Err(error.to_string().into()),
@@ -160,23 +160,23 @@ fn search<P: Checkable + Scriptable>(mut run: Run<P>, scenario: &Scenario) -> Re
 }
 
 /// Judges a search in which no run fails, by what its runs have exercised.
-fn outcome_without_failure<C>(scenario: &Scenario, exploration: &Exploration<C>) -> Outcome {
+fn outcome_without_failure<C>(scenario: &Scenario, report: &Report<C>) -> Outcome {
     let Scenario { nodes, description, .. } = scenario;
-    let gaps: Vec<_> = exploration.unexercised.iter().map(ToString::to_string).collect();
+    let gaps: Vec<_> = report.unexercised.iter().map(ToString::to_string).collect();
     let gaps = gaps.join("; ");
     let is_prepared = !scenario.start.is_empty();
 
     // After a harmless edit that saves a round, a prepared state may already be the end of the run, with no timer or
     // message left. The script's own steps have then been checked, and the verdict's line says what is missing.
-    let has_decided_early = is_prepared && exploration.is_value_chosen == Some(true);
+    let has_decided_early = is_prepared && report.is_value_chosen == Some(true);
     if !gaps.is_empty() && !has_decided_early {
         return Outcome::Undecided { gaps: format!("  {nodes} nodes: {description}: {gaps}\n") };
     }
 
-    let runs = if exploration.report.has_explored_every_run() {
+    let runs = if report.has_explored_every_run() {
         "every run".to_owned()
     } else {
-        format!("runs of up to {} steps", exploration.report.progress.depth)
+        format!("runs of up to {} steps", report.progress.depth)
     };
     let star = if is_prepared { " *" } else { "" };
     let remark = if gaps.is_empty() { String::new() } else { format!(" ({gaps})") };

@@ -16,7 +16,8 @@
 //!   is a proof, but only for these bounds and this code.
 //! - **No new states remain, but the runs didn't exercise what was to be checked.** For example, no value was chosen,
 //!   or the bounds allow a lost disk but no node can crash. The invariants are about safety, so they would be true even
-//!   of a protocol that does nothing. The verdict is [`Verdict::NotExhaustive`], and [`explore`] says what was missing.
+//!   of a protocol that does nothing. The verdict is [`Verdict::NotExhaustive`], and
+//!   [`Report::unexercised`] says what was missing.
 //! - **A limit is reached.** No invariant has been violated so far, but a violation may exist in the unexplored states.
 //!
 //! # The process must be deterministic
@@ -82,8 +83,8 @@ mod walk;
 pub use coverage::Unexercised;
 pub use error::SearchError;
 pub use paxos_sim::Bounds;
-pub use report::{Exploration, Limits, Progress, Report, Verdict};
-pub use search::{check, check_with_file, explore, try_check};
+pub use report::{Limits, Progress, Report, Verdict};
+pub use search::{check, try_check};
 
 use std::hash::Hash;
 

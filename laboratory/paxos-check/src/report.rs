@@ -60,7 +60,7 @@ pub enum Verdict<C> {
     ///
     /// - It reached a limit or was stopped, so there may be a violation in the unexplored states.
     /// - It [explored every run](Report::has_explored_every_run), but none of them exercised an invariant, or a kind of
-    ///   timeout or fault that the bounds allow. [`Exploration::unexercised`] lists what was missing.
+    ///   timeout or fault that the bounds allow. [`Report::unexercised`] lists what was missing.
     NotExhaustive,
 }
 
@@ -113,6 +113,10 @@ pub struct Report<C> {
     ///
     /// If the search stopped early, `frontier` may include states whose choices have already been tried.
     pub progress: Progress,
+    /// What the search was asked to check, but hasn't seen in any run. This is empty if the invariants hold.
+    pub unexercised: Vec<Unexercised>,
+    /// Whether a value is chosen in any run within the bounds. `None` if the search ended too early to tell.
+    pub is_value_chosen: Option<bool>,
 }
 
 impl<C> Report<C> {
@@ -121,18 +125,6 @@ impl<C> Report<C> {
     pub const fn has_explored_every_run(&self) -> bool {
         self.progress.frontier == 0 && !matches!(self.verdict, Verdict::Violated { .. })
     }
-}
-
-/// A [`Report`], and what the runs of its search have exercised.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct Exploration<C> {
-    /// The verdict and the statistics.
-    pub report: Report<C>,
-    /// What the search was asked to check, but hasn't seen in any run. This is empty if the invariants hold.
-    pub unexercised: Vec<Unexercised>,
-    /// Whether a value is chosen in any run within the bounds. `None` if the search ended too early to tell.
-    pub is_value_chosen: Option<bool>,
 }
 
 /// Returns the resident memory of this process in bytes, or `None` if `/proc` doesn't provide it.

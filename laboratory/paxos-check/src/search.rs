@@ -12,7 +12,7 @@ use std::{
 use paxos_sim::{Bounds, ChoiceOf, World, minimise};
 
 use crate::{
-    Checkable, Exploration, Limits, Progress, Report, SearchError, Verdict,
+    Checkable, Limits, Progress, Report, SearchError, Verdict,
     coverage::{Coverage, Requirements},
     error::replaying,
     expand::{Expander, Expansion, NewState},
@@ -42,11 +42,13 @@ pub fn check<P: Checkable>(
     result.map_err(|error| error.file_error_or_panic(initial)).expect("only a search with a state file can fail")
 }
 
-/// Like [`check`], but saves the search to the file at `path` as it runs. If the file already exists, the search
-/// resumes from it, and ends with the same result and the same numbers of states and choices as an uninterrupted
-/// search. `limits` may differ from the earlier search's, except for the invariants.
+/// Like [`check`], but if a process panics, returns the run that led there.
 ///
-/// `model` names the process being checked, to tell apart searches whose worlds and bounds look the same. It must
+/// `state_file` is a path and a model name. If it is given, the search is saved to that file as it runs. If the file
+/// already exists, the search resumes from it, and ends with the same result and the same numbers of states and choices
+/// as an uninterrupted search. `limits` may differ from the earlier search's, except for the invariants.
+///
+/// The model name identifies the process, to tell apart searches whose worlds and bounds look the same. It must
 /// include anything that is selected at run time and changes the process's behaviour.
 ///
 /// Only the executable that wrote a file resumes from it, because other code may have other bugs. Another build starts
@@ -55,33 +57,12 @@ pub fn check<P: Checkable>(
 ///
 /// A build is identified by the executable alone. If the process is in a shared library, or the program is started
 /// through the dynamic loader, a change to the code can go unnoticed and the search can miss a new bug. In those cases,
-/// delete the file after each change, or include a version in `model`.
+/// delete the file after each change, or include a version in the model name.
 ///
 /// # Errors
 ///
-/// Fails if the file is in use by another search, was written by a different search or is damaged, or if the operating
-/// system reports an error. All complete batches remain in the file.
-///
-/// # Panics
-///
-/// If a process panics, as for [`check`].
-pub fn check_with_file<P: Checkable>(
-    initial: &World<P>,
-    bounds: &Bounds<P::Request>,
-    limits: &Limits,
-    (path, model): (&Path, &str),
-    on_progress: impl FnMut(&Progress),
-) -> io::Result<Report<ChoiceOf<P>>> {
-    let result = try_check(initial, bounds, limits, Some((path, model)), on_progress);
-    result.map_err(|error| error.file_error_or_panic(initial))
-}
-
-/// Like [`check`], but if a process panics, returns the run that led there. With a `state_file` and a model name, it
-/// saves and resumes the search as [`check_with_file`] does.
-///
-/// # Errors
-///
-/// Fails if a process panics or the state file can't be used.
+/// Fails if a process panics. Also fails if the file is in use by another search, was written by a different search or
+/// is damaged, or if the operating system reports an error. All complete batches remain in the file.
 ///
 /// # Panics
 ///
@@ -91,23 +72,8 @@ pub fn try_check<P: Checkable>(
     bounds: &Bounds<P::Request>,
     limits: &Limits,
     state_file: Option<(&Path, &str)>,
-    on_progress: impl FnMut(&Progress),
-) -> Result<Report<ChoiceOf<P>>, SearchError<ChoiceOf<P>>> {
-    explore(initial, bounds, limits, state_file, on_progress).map(|exploration| exploration.report)
-}
-
-/// Like [`try_check`], but also reports what the search's runs have failed to exercise.
-///
-/// # Errors
-///
-/// The same as for [`try_check`].
-pub fn explore<P: Checkable>(
-    initial: &World<P>,
-    bounds: &Bounds<P::Request>,
-    limits: &Limits,
-    state_file: Option<(&Path, &str)>,
     mut on_progress: impl FnMut(&Progress),
-) -> Result<Exploration<ChoiceOf<P>>, SearchError<ChoiceOf<P>>> {
+) -> Result<Report<ChoiceOf<P>>, SearchError<ChoiceOf<P>>> {
     let mut file = None;
     if let Some((path, model)) = state_file {
         let description = state_file::describe_search(model, initial, bounds, &limits.invariants, STATES_PER_BATCH);
@@ -116,7 +82,7 @@ pub fn explore<P: Checkable>(
     run_search(initial, bounds, limits, file, &mut on_progress)
 }
 
-/// The body of [`explore`], which is compiled once per protocol rather than once per closure.
+/// The body of [`try_check`], which is compiled once per protocol rather than once per closure.
 #[inline(never)]
 fn run_search<P: Checkable>(
     initial: &World<P>,
@@ -124,7 +90,7 @@ fn run_search<P: Checkable>(
     limits: &Limits,
     file: Option<StateFile>,
     on_progress: &mut dyn FnMut(&Progress),
-) -> Result<Exploration<ChoiceOf<P>>, SearchError<ChoiceOf<P>>> {
+) -> Result<Report<ChoiceOf<P>>, SearchError<ChoiceOf<P>>> {
     let mut search = Search::new(initial, Requirements::new(bounds, &limits.invariants), file);
     let mut expander = Expander::new(initial, bounds, limits);
     let mut depth = 0;
@@ -282,11 +248,13 @@ impl Search {
     }
 
     /// Returns the result of a search that has ended with `verdict`.
-    fn finish<C>(&self, verdict: Verdict<C>, depth: usize, frontier: usize) -> Exploration<C> {
-        let report = Report { verdict, progress: self.progress(depth, frontier) };
+    fn finish<C>(&self, verdict: Verdict<C>, depth: usize, frontier: usize) -> Report<C> {
+        let progress = self.progress(depth, frontier);
+        let unexercised = self.requirements.unmet(self.coverage);
+        let report = Report { verdict, progress, unexercised, is_value_chosen: None };
+
         let has_chosen = self.coverage.contains(Coverage::CHOSEN);
-        let is_value_chosen = (has_chosen || report.has_explored_every_run()).then_some(has_chosen);
-        Exploration { report, unexercised: self.requirements.unmet(self.coverage), is_value_chosen }
+        Report { is_value_chosen: (has_chosen || report.has_explored_every_run()).then_some(has_chosen), ..report }
     }
 
     fn progress(&self, depth: usize, frontier: usize) -> Progress {

@@ -1,7 +1,7 @@
 //! Tests that a search holds only if its runs have exercised its invariants and the faults that its bounds allow.
 
 use paxos_basic::Replica;
-use paxos_check::{Bounds, Limits, Unexercised, Verdict, check, explore};
+use paxos_check::{Bounds, Limits, Unexercised, Verdict, check};
 use paxos_messages::single::Request;
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
@@ -15,11 +15,10 @@ fn unexercised(nodes: u8, bounds: &Bounds<Request<char>>, invariants: &[Invarian
     let world = World::new(setting, |id| Replica::new(id, quorums));
     let limits = Limits { invariants: invariants.to_vec(), ..Limits::default() };
 
-    let unexercised = explore(&world, bounds, &limits, None, |_| {}).expect("no file and no panic").unexercised;
     let report = check(&world, bounds, &limits, |_| {});
     assert!(report.has_explored_every_run());
-    assert_eq!(report.verdict, if unexercised.is_empty() { Verdict::Holds } else { Verdict::NotExhaustive });
-    unexercised
+    assert_eq!(report.verdict, if report.unexercised.is_empty() { Verdict::Holds } else { Verdict::NotExhaustive });
+    report.unexercised
 }
 
 /// Returns fault-free bounds in which the first `count` nodes each propose a different value.

@@ -10,7 +10,7 @@ use std::{
 };
 
 use paxos_basic::Replica;
-use paxos_check::{Limits, Progress, Report, Verdict, check, check_with_file, explore};
+use paxos_check::{Limits, Progress, Report, Verdict, check, try_check};
 use paxos_messages::single::Request;
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
@@ -55,7 +55,7 @@ fn temp_state_file() -> (TempDir, PathBuf) {
 
 fn search_with_file(file: &Path, limits: &Limits) -> io::Result<BasicReport> {
     let (world, bounds) = world_and_bounds();
-    check_with_file(&world, &bounds, limits, (file, "basic"), |_| {})
+    try_check(&world, &bounds, limits, Some((file, "basic")), |_| {}).map_err(|error| error.file_error_or_panic(&world))
 }
 
 /// The verdict and the counts of a report, which don't depend on the machine.
@@ -115,9 +115,9 @@ fn a_resumed_search_remembers_what_its_runs_have_exercised() {
         // The second search reads all its states from the file.
         let (_directory, file) = temp_state_file();
         for _ in 0..2 {
-            let exploration = explore(&world, &bounds, &limits, Some((&file, "basic")), |_| {}).expect("a file");
-            assert_eq!(exploration.report.verdict, verdict);
-            assert_eq!(exploration.is_value_chosen, Some(is_value_chosen));
+            let report = try_check(&world, &bounds, &limits, Some((&file, "basic")), |_| {}).expect("a file");
+            assert_eq!(report.verdict, verdict);
+            assert_eq!(report.is_value_chosen, Some(is_value_chosen));
         }
     }
 }
@@ -136,7 +136,7 @@ fn a_stopped_search_keeps_its_progress() {
     for batch_limit in [1, 3, 1, 4] {
         let limits = Limits::default();
         let mut new_batches = 0;
-        let result = check_with_file(&world, &bounds, &limits, (&file, "basic"), |progress| {
+        let result = try_check(&world, &bounds, &limits, Some((&file, "basic")), |progress| {
             new_batches += usize::from(progress.states > previous_states);
             limits.stop.store(new_batches == batch_limit, Ordering::Relaxed);
         });
@@ -202,7 +202,7 @@ fn an_unusable_file_is_rejected_and_left_unchanged() {
     let assert_search_rejected =
         |model: &str, bounds: &Bounds<Request<char>>, limits: &Limits, expected_message: &str| {
             assert_rejected(&file, &bytes, expected_message, || {
-                check_with_file(&world, bounds, limits, (&file, model), |_| {})
+                try_check(&world, bounds, limits, Some((&file, model)), |_| {}).map_err(|error| error.file_error_or_panic(&world))
             });
         };
     assert_search_rejected("basic M2", &bounds, &Limits::default(), "model basic M2");

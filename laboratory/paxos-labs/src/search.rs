@@ -119,7 +119,7 @@ pub(crate) fn find_counterexample(
     let limits =
         Limits { invariants: invariants.to_vec(), states: max_states, depth: cluster.max_depth, threads, ..limits };
 
-    let Report { verdict, progress } = check(&cluster.world(rules), &cluster.bounds(), &limits, |_| {});
+    let Report { verdict, progress, .. } = check(&cluster.world(rules), &cluster.bounds(), &limits, |_| {});
     let Verdict::Violated { invariant, path } = verdict else { return (None, progress.states) };
 
     let commands = path_to_commands(cluster, rules, &path);

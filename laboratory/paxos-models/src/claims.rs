@@ -17,7 +17,7 @@ mod shipped;
 use std::{io, path::Path};
 
 use paxos::cas::Edit;
-use paxos_check::{Checkable, Limits, Progress, Report, Unexercised, Verdict, explore};
+use paxos_check::{Checkable, Limits, Progress, Report, Unexercised, Verdict, try_check};
 use paxos_messages::{Tunable, Tuning, multi, single::Request};
 use paxos_process::{NodeId, NodeSet, Process as _};
 use paxos_quorums::Quorums;
@@ -165,31 +165,17 @@ impl Claim {
     ///
     /// # Errors
     ///
-    /// Returns an error if the file can't be used for this search. See [`paxos_check::check_with_file`].
+    /// Returns an error if the file can't be used for this search. See [`paxos_check::try_check`].
+    ///
+    /// # Panics
+    ///
+    /// If a process panics.
     pub fn check(
         &self,
         file: Option<&Path>,
         limits: &Limits,
         on_progress: &mut dyn FnMut(&Progress),
     ) -> io::Result<Report<()>> {
-        self.explore(file, limits, on_progress).map(|(report, _unexercised)| report)
-    }
-
-    /// Like [`check`](Self::check), but also returns what the claim is about and no run has exercised so far.
-    ///
-    /// # Errors
-    ///
-    /// The same as for [`check`](Self::check).
-    ///
-    /// # Panics
-    ///
-    /// If a process panics.
-    pub fn explore(
-        &self,
-        file: Option<&Path>,
-        limits: &Limits,
-        on_progress: &mut dyn FnMut(&Progress),
-    ) -> io::Result<(Report<()>, Vec<Unexercised>)> {
         use paxos::{instances, multi, raft, small};
 
         let limits = Limits { depth: self.depth.unwrap_or(usize::MAX), ..limits.clone() };
@@ -311,7 +297,7 @@ impl Search<'_> {
         model: &str,
         bounds: &Bounds<P::Request>,
         make: impl Fn(NodeId, Quorums) -> P,
-    ) -> io::Result<(Report<()>, Vec<Unexercised>)> {
+    ) -> io::Result<Report<()>> {
         let world = World::new(self.setting, |id| make(id, self.setting.quorums));
         self.run_from(model, bounds, &world)
     }
@@ -322,23 +308,22 @@ impl Search<'_> {
         model: &str,
         bounds: &Bounds<P::Request>,
         world: &World<P>,
-    ) -> io::Result<(Report<()>, Vec<Unexercised>)> {
+    ) -> io::Result<Report<()>> {
         let Self { limits, covers_only_elections, file, on_progress, .. } = self;
-        let exploration = explore(world, bounds, &limits, file.map(|file| (file, model)), on_progress)
+        let mut report = try_check(world, bounds, &limits, file.map(|file| (file, model)), on_progress)
             .map_err(|error| error.file_error_or_panic(world))?;
 
-        let mut unexercised = exploration.unexercised;
         if covers_only_elections {
-            unexercised.retain(|missing| *missing != Unexercised::Invariant(Invariant::Agreement));
+            report.unexercised.retain(|missing| *missing != Unexercised::Invariant(Invariant::Agreement));
         }
 
-        let report = exploration.report;
         let verdict = match report.verdict {
             Verdict::Violated { invariant, .. } => Verdict::Violated { invariant, path: Vec::new() },
-            _ if report.has_explored_every_run() && unexercised.is_empty() => Verdict::Holds,
+            _ if report.has_explored_every_run() && report.unexercised.is_empty() => Verdict::Holds,
             Verdict::Holds | Verdict::NotExhaustive => Verdict::NotExhaustive,
         };
-        Ok((Report { verdict, progress: report.progress }, unexercised))
+        let Report { progress, unexercised, is_value_chosen, .. } = report;
+        Ok(Report { verdict, progress, unexercised, is_value_chosen })
     }
 }
 

@@ -125,7 +125,7 @@ impl Visitor<char> for SearchVisitor<'_> {
     fn any<P: Subject>(self, make: impl Make<P>) -> ScenarioResult {
         let Self { search: Search { scenario, mutant, limits }, on_progress } = self;
         let world = scenario.world(make);
-        let Report { verdict, progress } = check(&world, &scenario.bounds(), &limits, on_progress);
+        let Report { verdict, progress, .. } = check(&world, &scenario.bounds(), &limits, on_progress);
 
         let is_exhaustive = matches!(verdict, Verdict::Holds);
         let violation = match verdict {

@@ -11,7 +11,7 @@ use std::{
 };
 
 use paxos_catalogue::{Decision, Graph, Log, Make, Subject, Visitor};
-use paxos_check::{Limits, Progress, Report, SearchError, Verdict, explore, try_check};
+use paxos_check::{Limits, Progress, Report, SearchError, Verdict, try_check};
 use paxos_messages::{multi, single};
 use paxos_mutants::Mutant;
 use paxos_process::Value;
@@ -112,18 +112,18 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> ExhaustiveSearch<
         let model_name =
             mutant.map_or_else(|| (*protocol).to_owned(), |mutant| format!("{protocol}, {}", mutant.name()));
         let state_file = flags.state_file.as_deref().map(|file| (file, model_name.as_str()));
-        let result = explore(&world, &bounds, &limits, state_file, |progress| status_line.show_progress(progress));
+        let result = try_check(&world, &bounds, &limits, state_file, |progress| status_line.show_progress(progress));
 
         let mut is_value_chosen = None;
         let (outcome, path, progress) = match result {
-            Ok(exploration) => {
-                is_value_chosen = exploration.is_value_chosen;
-                let is_complete = exploration.report.has_explored_every_run();
-                let Report { verdict, progress } = exploration.report;
+            Ok(report) => {
+                is_value_chosen = report.is_value_chosen;
+                let is_complete = report.has_explored_every_run();
+                let Report { verdict, progress, unexercised, .. } = report;
                 match verdict {
                     Verdict::Holds => (self.confirm_holds(&world, &bounds, &limits, &status_line), None, progress),
                     Verdict::NotExhaustive if is_complete => {
-                        let gaps = exploration.unexercised.into_iter().map(Gap::Unexercised).collect();
+                        let gaps = unexercised.into_iter().map(Gap::Unexercised).collect();
                         (Outcome::Undecided(gaps), None, progress)
                     }
                     Verdict::NotExhaustive => (Outcome::NotExhaustive, None, progress),

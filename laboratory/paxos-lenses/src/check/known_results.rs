@@ -144,13 +144,13 @@ pub(super) fn check_claims(flags: &Claims) -> anyhow::Result<ExitCode> {
 
         let status_line = StatusLine::new(claim.description, flags.json);
         let result =
-            claim.explore(flags.state_file.as_deref(), &limits, &mut |progress| status_line.show_progress(progress));
+            claim.check(flags.state_file.as_deref(), &limits, &mut |progress| status_line.show_progress(progress));
         status_line.clear();
-        let (report, unexercised) = result?;
+        let report = result?;
 
         // This is `None` if the search was interrupted, reached a limit or didn't exercise the claim.
         let mut is_confirmed = claim.is_confirmed_by(&report);
-        if is_confirmed == Some(true) && !unexercised.is_empty() {
+        if is_confirmed == Some(true) && !report.unexercised.is_empty() {
             is_confirmed = None;
         }
         if let (Some(file), Some(true)) = (&flags.update, is_confirmed) {

@@ -85,7 +85,7 @@ fn every_claim_reaches_a_decision_and_exercises_its_faults() {
     let is_exercised = |claim: &claims::Claim| {
         [1_000, 10_000, 100_000, usize::MAX].into_iter().any(|states| {
             let limits = Limits { states, ..Limits::default() };
-            let (_report, unexercised) = claim.explore(None, &limits, &mut |_| {}).expect("no file");
+            let unexercised = claim.check(None, &limits, &mut |_| {}).expect("no file").unexercised;
             unexercised.is_empty()
         })
     };
