@@ -74,7 +74,7 @@ fn decisions(criterion: &mut Criterion, results_dir: &Path) -> Vec<Comparison> {
         decide(&mut group, "multi", majority, multi, first::log());
         decide(&mut group, "thrifty", majority, thrifty, first::log());
         decide(&mut group, "flexible-only", flexible, multi, first::log());
-        decide(&mut group, flexible_thrifty_name(), flexible, thrifty, first::log());
+        decide(&mut group, "flexible-thrifty", flexible, thrifty, first::log());
         decide(&mut group, "fast", fast, paxos_fast::Replica::new, first::single());
         decide(&mut group, "raft", majority, raft, first::log());
         decide(&mut group, "cas", majority, first::CasReplica::new, first::cas());
@@ -102,7 +102,7 @@ fn commands(criterion: &mut Criterion, results_dir: &Path) -> Vec<Comparison> {
         writes.measure("multi", majority, |id, quorums| multi_store(multi(id, quorums)));
         writes.measure("thrifty", majority, |id, quorums| multi_store(thrifty(id, quorums)));
         writes.measure("flexible-only", flexible, |id, quorums| multi_store(multi(id, quorums)));
-        writes.measure(flexible_thrifty_name(), flexible, |id, quorums| multi_store(thrifty(id, quorums)));
+        writes.measure("flexible-thrifty", flexible, |id, quorums| multi_store(thrifty(id, quorums)));
         writes.measure("fast", fast, |id, quorums| store(fast_log(id, quorums)));
         writes.measure("raft", majority, raft_store);
         writes.measure("cas", majority, Registers::new);
@@ -114,17 +114,6 @@ fn commands(criterion: &mut Criterion, results_dir: &Path) -> Vec<Comparison> {
         comparisons.push(group.finish());
     }
     comparisons
-}
-
-/// The name of the row with flexible quorums and a thrifty leader.
-///
-/// Scripts may also select this row as `flexible`. Most such filters match the longer name too, but an anchored filter
-/// would silently select nothing, so in that case the row gets the short name. No other row may use that name, because
-/// saved baselines refer to it.
-fn flexible_thrifty_name() -> &'static str {
-    let is_anchored = env::args().any(|argument| argument == "--exact" || argument.contains('$'));
-    let has_long_name = env::args().any(|argument| argument.contains("flexible-"));
-    if is_anchored && !has_long_name { "flexible" } else { "flexible-thrifty" }
 }
 
 /// Returns three quorum systems: majorities, Fast Paxos quorums, and Flexible Paxos quorums in which two votes choose a

@@ -145,24 +145,6 @@ fn tuning_options(protocol: &str) -> &'static [&'static str] {
     }
 }
 
-/// Whether the [`tuning`] in `header` enables [`Tuning::receipts`].
-#[must_use]
-pub fn has_receipts<I>(header: &Header<I>) -> bool {
-    tuning(header).receipts
-}
-
-/// Whether the [`tuning`] in `header` enables [`Tuning::early_answers`].
-#[must_use]
-pub fn has_early_answers<I>(header: &Header<I>) -> bool {
-    tuning(header).early_answers
-}
-
-/// Whether the [`tuning`] in `header` enables [`Tuning::short_waits`].
-#[must_use]
-pub fn has_short_waits<I>(header: &Header<I>) -> bool {
-    tuning(header).short_waits
-}
-
 /// Returns the quorums of the nodes that act as acceptors.
 ///
 /// Not every node has to be an acceptor. For `cas`, the `acceptors` option limits their number, and they use

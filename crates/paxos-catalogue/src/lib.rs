@@ -55,7 +55,7 @@ use paxos_kv::{Batch, Service, State, Store};
 use paxos_registers::{Egalitarian, Registers};
 use serde::Deserialize;
 
-pub use header::{acceptors, find, has_early_answers, has_receipts, has_short_waits, options_for, tuning};
+pub use header::{acceptors, find, options_for, tuning};
 pub use paxos::messages::{Tunable, Tuning};
 pub use visitor::{Decision, Graph, Log, Make, Register, Registered, StoreNode, Subject, Visitor, Word};
 
@@ -305,7 +305,7 @@ pub struct Options {
 pub fn enter<V: Word, W: Visitor<V>>(name: &str, options: &Options, visitor: W) -> Option<W::Output> {
     let Options { log: log_options, thrifty, leases, store: store_options, answers: max_responses } = *options;
     let tuning = visitor.tuning();
-    let store_tuning = visitor::store_tuning(&visitor);
+    let store_tuning = visitor.tuning();
 
     Some(match name {
         "basic" => visitor.decision(basic::Replica::<V>::new),
@@ -346,7 +346,7 @@ pub fn enter<V: Word, W: Visitor<V>>(name: &str, options: &Options, visitor: W) 
 /// isn't the name of a log-based store, as [`Protocol::world`] returns it.
 pub fn enter_with<S: State, V: Word, W: Visitor<V>>(name: &str, options: &Options, visitor: W) -> Option<W::Output> {
     let Options { log: log_options, thrifty, leases, store: store_options, .. } = *options;
-    let tuning = visitor::store_tuning(&visitor);
+    let tuning = visitor.tuning();
 
     Some(match name {
         "kv" => visitor.store(move |id, quorums| {

@@ -75,10 +75,6 @@ impl Graph for epaxos::Replica<epaxos::Note> {}
 impl<S: State> Subject for Service<multi::Replica<Batch>, S> {}
 /// The store on Multi-Paxos.
 impl<S: State> StoreNode for Service<multi::Replica<Batch>, S> {
-    fn measured(self) -> Self {
-        self.measured().map_replica(multi::Replica::measured)
-    }
-
     fn counters(&self) -> Option<Status> {
         Some(self.counters())
     }
@@ -172,10 +168,6 @@ impl<S: State> StoreNode for Service<multi::Replica<Batch>, S> {
 impl<S: State> Subject for Service<raft::Replica<Batch>, S> {}
 /// The store on Raft.
 impl<S: State> StoreNode for Service<raft::Replica<Batch>, S> {
-    fn measured(self) -> Self {
-        self.measured()
-    }
-
     fn counters(&self) -> Option<Status> {
         Some(self.counters())
     }

@@ -39,21 +39,6 @@ pub trait Visitor<V: Word>: Sized {
         Tuning::NONE
     }
 
-    /// Whether to enable [`Tuning::receipts`] for a store, in addition to the options in [`tuning`](Self::tuning).
-    fn wants_receipts(&self) -> bool {
-        false
-    }
-
-    /// Whether to enable [`Tuning::early_answers`] for a store, in addition to the options in [`tuning`](Self::tuning).
-    fn wants_early_answers(&self) -> bool {
-        false
-    }
-
-    /// Whether to enable [`Tuning::short_waits`] for a store, in addition to the options in [`tuning`](Self::tuning).
-    fn wants_short_waits(&self) -> bool {
-        false
-    }
-
     /// Runs the task with a single-decree protocol.
     fn decision<P: Decision<V>>(self, make: impl Make<P>) -> Self::Output {
         self.any(make)
@@ -93,15 +78,6 @@ pub trait Visitor<V: Word>: Sized {
     fn any<P: Subject>(self, _make: impl Make<P>) -> Self::Output {
         panic!("this task does not support this kind of protocol")
     }
-}
-
-/// Returns the tuning for a store: the visitor's own tuning plus the options that its `wants_…` methods enable.
-pub(crate) fn store_tuning<V: Word>(visitor: &impl Visitor<V>) -> Tuning {
-    let mut tuning = visitor.tuning();
-    tuning.receipts |= visitor.wants_receipts();
-    tuning.early_answers |= visitor.wants_early_answers();
-    tuning.short_waits |= visitor.wants_short_waits();
-    tuning
 }
 
 /// A factory function that creates a node's process from the node's ID and the cluster's quorums.
@@ -249,14 +225,6 @@ pub trait StoreNode:
     /// Returns the number of entries after the applied ones that this node doesn't yet know to be chosen.
     fn unconfirmed(&self) -> u64 {
         0
-    }
-
-    /// Leaves it to the driver to decide which nodes have caught up, instead of estimating this from slot counts. Call
-    /// this if the driver measures which nodes can currently vote, and rejects membership changes and leadership
-    /// transfers on that basis.
-    #[must_use]
-    fn measured(self) -> Self {
-        self
     }
 
     /// Returns the position up to which the log is chosen, for the driver to save across a restart. Only Raft has such

@@ -119,12 +119,6 @@ mod catalogue {
             if let Message::Log(message) = message { InnerService::<S>::progress_in(message) } else { None }
         }
 
-        /// Leaves it to the caller to measure which nodes have caught up.
-        fn measured(mut self) -> Self {
-            self.service = StoreNode::measured(self.service);
-            self
-        }
-
         /// Returns the number of unapplied entries that aren't yet known to be chosen.
         fn unconfirmed(&self) -> u64 {
             self.service.unconfirmed()

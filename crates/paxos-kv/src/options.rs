@@ -4,7 +4,7 @@
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Options {
     /// The maximum number of batches in flight, meaning proposed but without a result yet. Further commands wait for
-    /// the next batch. With [overlapping reads](crate::Service::with_overlapping_reads), this also limits the number of
+    /// the next batch. With [overlapping reads](crate::Tuning::short_waits), this also limits the number of
     /// read confirmations in flight.
     pub pipeline: usize,
     /// The size in bytes at which a batch is full, although a single command may be larger. A batch never exceeds

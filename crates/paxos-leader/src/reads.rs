@@ -16,7 +16,7 @@ use alloc::vec::Vec;
 
 use paxos_messages::multi::{Output, Refusal, Timer};
 use paxos_process::{Effects, NodeId, NodeSet};
-use paxos_quorums::{Joint, Quorums};
+use paxos_quorums::Joint;
 
 use crate::{lease::Lease, overlap::OverlappingReads};
 
@@ -140,17 +140,6 @@ impl Reads {
         }
         self.since = self.round;
         has_reads
-    }
-
-    /// Like [`confirm`](Self::confirm), for a log whose voters never change.
-    pub fn answer<M, R, T, V>(
-        &mut self,
-        from: NodeId,
-        round: u64,
-        quorums: &Quorums,
-        out: &mut Effects<M, R, T, Output<V>>,
-    ) -> bool {
-        self.confirm(from, round, &Joint::only(*quorums), out)
     }
 
     /// Ends this leader's leases. Call this when the voters change, because the new voters may not have granted them.

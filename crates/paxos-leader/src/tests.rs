@@ -10,7 +10,7 @@ use paxos_messages::{
     multi::{Output, Refusal, Timer},
 };
 use paxos_process::{NodeId, NodeSet, TimerOp};
-use paxos_quorums::Quorums;
+use paxos_quorums::{Joint, Quorums};
 
 use crate::{Detector, Handover, Reads};
 
@@ -154,7 +154,7 @@ fn a_lease_lasts_from_a_quorum_of_replies_until_its_timer_fires() {
     reads.set_leased(true);
     // Delivers a heartbeat reply, and returns whether the leader then holds a lease.
     let has_lease_after_reply = |reads: &mut Reads, from, round| {
-        assert!(!reads.answer(from, round, &quorums, &mut Effects::new()), "no read waits");
+        assert!(!reads.confirm(from, round, &Joint::only(quorums), &mut Effects::new()), "no read waits");
         reads.has_lease()
     };
 
@@ -255,7 +255,7 @@ fn a_read_waits_for_replies_to_a_later_heartbeat() {
                     let round = if digit < 4 { round } else { round.saturating_sub(1) };
                     let from = NodeId(digit.min(3) as u8);
                     replies.push((round, from));
-                    reads.answer(from, round, &quorums, &mut out)
+                    reads.confirm(from, round, &Joint::only(quorums), &mut out)
                 }
             };
             assert_eq!(starts_round, reads.round() == round + 1, "a new round starts only if the result says so");

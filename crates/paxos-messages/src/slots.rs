@@ -29,14 +29,6 @@ impl<T> Slots<T> {
         Some(value)
     }
 
-    /// A mutable reference to the value of `slot`.
-    #[must_use]
-    pub fn get_mut(&mut self, slot: Slot) -> Option<&mut T> {
-        let index = self.find(slot).ok()?;
-        let (_, value) = &mut self.0[index];
-        Some(value)
-    }
-
     /// The value of `slot`, inserting the result of `default` first if there is none.
     pub fn get_or_insert_with(&mut self, slot: Slot, default: impl FnOnce() -> T) -> &mut T {
         let index = self.find(slot).unwrap_or_else(|index| {
@@ -232,7 +224,6 @@ mod tests {
 
             for slot in slot_numbers.map(Slot) {
                 assert_eq!(slots.get(slot), model.get(&slot));
-                assert_eq!(slots.get_mut(slot).as_deref(), model.get(&slot));
                 assert!(slots.from(slot).map(|(slot, _)| slot).eq(model.range(slot..).map(|(slot, _)| *slot)));
 
                 let end = Slot(3).max(slot);

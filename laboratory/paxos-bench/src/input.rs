@@ -6,29 +6,17 @@ use paxos_text::{MAX_TEXT, read_file};
 
 use crate::{Backend, Cell, Network, Question, Scenario, Setting};
 
-/// Applies the overrides in `changes` and the faults in the `schedule` file to a scenario's simulated points. Calls
-/// `warn` for each input that has no effect or may not mean what its author intended.
+/// Applies the overrides in `changes` and the faults in the `schedule` file to a scenario's points. Calls `warn` for
+/// each input that has no effect or may not mean what its author intended.
+///
+/// The estimates of memory and CPU time were measured in the simulator, so points on real nodes are neither reduced nor
+/// rejected because of them.
 ///
 /// # Errors
 ///
 /// Returns a message for the user if the file can't be read, if an override or a line in the schedule is invalid, or
 /// if there would be too many points or a run would need too much memory.
 pub fn changed_points(
-    points: (&Scenario, Vec<Cell>),
-    changes: &[String],
-    schedule: Option<&Path>,
-    warn: &dyn Fn(String),
-) -> Result<Vec<Cell>, String> {
-    changed_points_on(&Backend::Simulator, points, changes, schedule, warn)
-}
-
-/// Like [`changed_points`], but for any backend. The estimates of memory and CPU time were measured in the simulator,
-/// so points on real nodes are neither reduced nor rejected because of them.
-///
-/// # Errors
-///
-/// The same as for [`changed_points`].
-pub fn changed_points_on(
     backend: &Backend,
     (scenario, cells): (&Scenario, Vec<Cell>),
     changes: &[String],

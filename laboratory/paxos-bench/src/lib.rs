@@ -128,7 +128,7 @@ pub use contender::{Contender, contender, contenders, unlisted};
 pub use experiment::Experiment;
 pub use files::{draw, write};
 pub use flaw::Flaw;
-pub use input::{changed_points, changed_points_on};
+pub use input::changed_points;
 pub use machine::Machine;
 pub use network::{Network, Region};
 pub use options::format_option;

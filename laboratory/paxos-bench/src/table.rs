@@ -207,12 +207,6 @@ impl Experiment {
     pub fn warnings(&self) -> Vec<String> {
         self.results.warnings_in(Scope::All).iter().map(Warning::in_full).collect()
     }
-
-    /// Returns the warnings about fairness: ignored settings, conditions that contradict a row's name, and limits that
-    /// determined a result. A warning that applies to a whole curve names only the curve.
-    pub fn remarks(&self) -> Vec<String> {
-        self.results.remarks_in(Scope::All).iter().map(Warning::in_full).collect()
-    }
 }
 
 /// A line of the table.

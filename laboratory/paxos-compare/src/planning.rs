@@ -10,7 +10,7 @@ use std::{
 use anyhow::Context as _;
 use clap::ValueEnum as _;
 use paxos_bench::{
-    Archive, Backend, Cell, Contender, Effort, Experiment, Processes, Results, Scenario, changed_points_on,
+    Archive, Backend, Cell, Contender, Effort, Experiment, Processes, Results, Scenario, changed_points,
     format_option, scenarios,
 };
 use paxos_quick::{
@@ -83,7 +83,7 @@ fn build_points(
 ) -> Result<Vec<Cell>, String> {
     let effort = if options.quick { Effort::Quick } else { Effort::Full };
     let cells = protocols.map_or_else(|| scenario.cells(effort), |protocols| scenario.cells_of(effort, protocols));
-    changed_points_on(backend, (scenario, cells), &options.changes, options.faults.as_deref(), &on_stderr)
+    changed_points(backend, (scenario, cells), &options.changes, options.faults.as_deref(), &on_stderr)
 }
 
 /// Whether the user has left alone everything that the scenario's expected results depend on.

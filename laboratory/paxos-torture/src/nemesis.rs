@@ -460,8 +460,7 @@ fn fatal_lines(output: &str) -> impl Iterator<Item = &str> {
 
 /// Counts the elections that a node has won, according to its diagnostic output.
 fn count_elections(output: &str) -> usize {
-    let election_markers = [r#""message":"leads""#, "now leads the cluster"]; // released versions log the first
-    output.lines().filter(|line| election_markers.iter().any(|marker| line.contains(marker))).count()
+    output.lines().filter(|line| line.contains("now leads the cluster")).count()
 }
 
 /// Counts the snapshots that a node has received. On startup, it also installs the snapshot from its own disk, so

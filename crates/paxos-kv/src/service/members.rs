@@ -12,7 +12,7 @@ impl<R: Log + Changeable, S: State> Service<R, S> {
     /// Allows clients to change the membership. The replica must also be made changeable, using [`Batch::CHANGES`].
     ///
     /// By default, the service counts every node that responds as ready to vote, and leaves it to the driver to
-    /// [measure](Self::measured) how far each one lags. If your driver doesn't, turn
+    /// measure how far each one lags. If your driver doesn't, turn
     /// [`Tuning::measured`](crate::Tuning::measured) off. Otherwise a change that depends on a lagging node can stall
     /// the log until that node has caught up.
     #[must_use]

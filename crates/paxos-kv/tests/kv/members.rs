@@ -1,6 +1,6 @@
 //! Tests a membership change whose new quorum depends on a node that is far behind.
 
-use paxos_kv::{
+use paxos_kv::{Tunable as _, Tuning, 
     Ask, Options, Reply,
     members::{Changeable, Configuration, Objection, Report},
 };
@@ -23,7 +23,7 @@ fn a_lagging_voter_blocks_the_change_unless_the_driver_measures_lag() {
     let lagging_voters = NodeSet::only(NodeId(3));
     assert_eq!(node.take_responses(), [(1, Reply::Objection(Objection::NoQuorum(lagging_voters)))]);
 
-    node.service = node.service.measured();
+    node.service = node.service.tuned(Tuning::named(&["measured"]));
     node.client_request(2, change);
     assert_eq!(node.take_proposals().len(), 1);
 }

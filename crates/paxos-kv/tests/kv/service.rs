@@ -276,7 +276,7 @@ fn reads_share_a_confirmation_requested_after_they_arrived() {
 #[test]
 fn overlapping_confirmations_are_limited_and_serve_only_their_own_reads() {
     let mut node = TestNode::leader(Options { pipeline: 2, ..Options::default() });
-    node.service = node.service.with_overlapping_reads(true);
+    node.service = node.service.tuned(Tuning::named(&["short_waits"]));
 
     for token in 1..=4 {
         node.client_request(token, Ask::Read(get("k")));

@@ -1,7 +1,7 @@
 //! Tests the limits that keep a run within the machine's memory.
 
 use paxos_bench::{
-    Backend, Effort, Experiment, Results, SECOND, changed_points, changed_points_on, contender, contenders, scenario,
+    Backend, Effort, Experiment, Results, SECOND, changed_points, contender, contenders, scenario,
 };
 
 use crate::{PARTIAL_SCENARIO, run_first_point, scenario_points, set_options};
@@ -33,7 +33,7 @@ fn an_overloaded_run_is_not_mistaken_for_a_huge_one() {
     let cells = custom.cells_of(Effort::Quick, &[contender("epaxos").unwrap()]);
     let changes = ["rate=500000", "clients=10", "network=50ms", "length=10s"].map(String::from);
 
-    assert!(changed_points((custom, cells), &changes, None, &|_| {}).is_ok());
+    assert!(changed_points(&Backend::Simulator, (custom, cells), &changes, None, &|_| {}).is_ok());
 }
 
 #[test]
@@ -67,7 +67,7 @@ fn a_run_that_cannot_fit_is_rejected_with_the_setting_to_change() {
         let cells = custom.cells_of(Effort::Quick, &[contender("multi").unwrap()]);
         let changes: Vec<_> = changes.split(' ').map(String::from).collect();
 
-        let error = changed_points((custom, cells), &changes, None, &|_| {}).unwrap_err();
+        let error = changed_points(&Backend::Simulator, (custom, cells), &changes, None, &|_| {}).unwrap_err();
         assert!(error.contains("GB of memory") && error.contains(advice), "{error}");
     }
 }
@@ -101,7 +101,7 @@ fn real_nodes_are_not_subject_to_the_simulators_estimates() {
         let custom = scenario("custom").unwrap();
         let cells = custom.cells_of(Effort::Quick, &[contender("epaxos").unwrap()]);
         let changes: Vec<_> = changes.iter().map(ToString::to_string).collect();
-        changed_points_on(&Backend::Threads, (custom, cells), &changes, None, &|_| {}).unwrap().remove(0).setting
+        changed_points(&Backend::Threads, (custom, cells), &changes, None, &|_| {}).unwrap().remove(0).setting
     };
 
     assert_eq!(on_real_nodes(&["clients=256", "length=80000s"]).length, 80_000 * SECOND);
@@ -121,7 +121,7 @@ fn the_table_and_the_json_mention_exactly_the_runs_that_were_reduced() {
                 let custom = scenario("custom").unwrap();
                 let defaults = custom.cells_of(Effort::Quick, &[contender(protocol).unwrap()]);
                 let words: Vec<_> = changes.split(' ').map(String::from).collect();
-                let full = changed_points_on(&Backend::Threads, (custom, defaults), &words, None, &|_| {});
+                let full = changed_points(&Backend::Threads, (custom, defaults), &words, None, &|_| {});
                 let full = full.unwrap().remove(0).setting;
 
                 let options = format!(" --quick{}", set_options(&changes));

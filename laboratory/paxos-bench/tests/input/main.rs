@@ -11,7 +11,7 @@ mod values;
 
 use std::cell::RefCell;
 
-use paxos_bench::{Cell, Effort, changed_points, contender, scenario};
+use paxos_bench::{Backend, Cell, Effort, changed_points, contender, scenario};
 
 /// Applies user input to the `custom` scenario, and returns its first point (a protocol with its settings) and any
 /// warnings.
@@ -29,6 +29,6 @@ fn apply_input(protocol: &str, changes: &str, schedule: Option<&str>) -> Result<
 
     let warnings = RefCell::new(Vec::new());
     let warn = |warning| warnings.borrow_mut().push(warning);
-    let mut cells = changed_points((custom, default_cells), &changes, schedule_path, &warn)?;
+    let mut cells = changed_points(&Backend::Simulator, (custom, default_cells), &changes, schedule_path, &warn)?;
     Ok((cells.remove(0), warnings.take()))
 }
