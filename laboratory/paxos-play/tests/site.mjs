@@ -74,7 +74,7 @@ async function follow(page, text) {
   await page.leave(`${link(text)}.click()`);
 }
 
-test("each link, picture and redirection stays below the path, and finds its file", () => {
+test("each link and picture stays below the path, and finds its file", () => {
   // The page for unknown addresses gets the path of the site when it is published.
   const pages = readdirSync(BOOK).filter(
     (name) => name.endsWith(".html") && name !== "404.html" && !name.startsWith("source-"),
