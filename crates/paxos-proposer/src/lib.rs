@@ -134,8 +134,8 @@
 //! - **Acceptors must not forget a finished decision** while any client can still ask about it. They would report that
 //!   they have never voted, and a second value could be chosen.
 //! - **A read is a rival proposer.** Each `Request::Learn` opens a higher ballot until a value is known, so a node that
-//!   reads in a tight loop can keep another node's proposal from ever finishing. Pause between reads: a quarter of a
-//!   second was enough for `paxos learn` on a local network.
+//!   reads in a tight loop can keep another node's proposal from ever finishing. Pause between reads for long enough
+//!   that a proposal can finish.
 //! - **Queue new reads until the current one is answered.** If another `Request::Learn` arrives during a ballot, the
 //!   proposer opens a new ballot before it reports `NothingChosen`, because that answer could be stale for the later
 //!   read. Reads that keep overlapping therefore get no answer until a value is proposed.

@@ -43,7 +43,7 @@ pub(crate) struct Propose {
 ///
 /// If the node you contact doesn't know the chosen value, it asks the other nodes for their votes. That requires a new
 /// ballot, so running this command in a tight loop can keep `propose` at another node from ever finishing. Pause
-/// between reads: a quarter of a second was enough on a local network.
+/// between reads for long enough that a proposal can finish.
 #[derive(clap::Args)]
 #[command(after_help = LEARN_HELP)]
 pub(crate) struct Learn {
