@@ -51,10 +51,10 @@ fn main() -> ExitCode {
 /// Returns the table row for `mutant` and `layer`, and whether too few seeds kill the mutant.
 fn count_killing_seeds(mutant: Mutant, layer: Layer) -> (String, bool) {
     let start = Instant::now();
-    let (seeds, mut failures): (Vec<u64>, Vec<String>) =
+    let (seeds, mut failures): (Vec<u64>, Vec<_>) =
         killing_seeds(mutant, layer, SeedBudget::QUICK).take(MAX_KILLING_SEEDS).unzip();
     let seconds = start.elapsed().as_secs_f64();
-    let last_failure = failures.pop().unwrap_or_default();
+    let last_failure = failures.pop().map(|failure| failure.to_string()).unwrap_or_default();
 
     let must_be_killed = mutant.must_be_killed_by(layer);
     let is_rare = must_be_killed && seeds.len() < MIN_KILLING_SEEDS;

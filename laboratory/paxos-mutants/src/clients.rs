@@ -11,7 +11,7 @@ use std::ops::Range;
 
 use paxos_judge::{Call, Explanation, Verdict, judge};
 
-use crate::panics::catch_panic;
+use crate::{RunFailure, panics::catch_panic};
 
 pub(crate) use decision::check_decision_histories;
 pub use store::{History, store_world};
@@ -20,13 +20,13 @@ pub(crate) use store::{check_store_histories, find_diverging_states};
 /// Finds the first of `seeds` whose history isn't linearizable or whose run panics. Returns the seed, and either the
 /// number of calls or the panic message. A history is linearizable if a single store that executes one operation at a
 /// time could have given the same responses.
-fn first_failing_seed(mut seeds: Range<u64>, run_seed: impl Fn(u64) -> Vec<Call>) -> Option<(u64, String)> {
+fn first_failing_seed(mut seeds: Range<u64>, run_seed: impl Fn(u64) -> Vec<Call>) -> Option<(u64, RunFailure)> {
     seeds.find_map(|seed| {
         let failure = match catch_panic(|| run_seed(seed)) {
-            Ok(history) => linearizability_violation(&history).map(|_| format!("{} calls", history.len())),
-            Err(panic_message) => Some(panic_message),
+            Ok(history) => linearizability_violation(&history).map(|_| RunFailure::NotLinearizable { calls: history.len() }),
+            Err(panic_message) => Some(RunFailure::Panic(panic_message)),
         };
-        failure.map(|description| (seed, description))
+        failure.map(|failure| (seed, failure))
     })
 }
 

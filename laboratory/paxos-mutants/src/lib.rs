@@ -117,6 +117,7 @@ mod clients;
 mod golden_scripts;
 mod matrix;
 mod mutant;
+mod outcome;
 mod panics;
 mod parallel;
 mod protocols;
@@ -142,8 +143,9 @@ pub use checker::{
 };
 pub use clients::{History, store_world};
 pub use golden_scripts::{GoldenResults, replay_golden_scripts};
-pub use matrix::{Layer, Outcome, SeedBudget, failure_with_seed, killing_seeds, test_references, test_with_layer};
+pub use matrix::{Layer, SeedBudget, failure_with_seed, killing_seeds, test_references, test_with_layer};
 pub use mutant::{Exposure, Mutant};
+pub use outcome::{Kill, Miss, Outcome, RunFailure, ScriptFailure};
 pub use parallel::map_in_parallel;
 pub use protocols::{Make, Options, Subject, Visitor, Word, rust_imports_and_type, visit, visit_wrong_replica};
 pub use replay::{ScriptResult, replay_with_mutant};

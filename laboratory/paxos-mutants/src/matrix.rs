@@ -8,8 +8,10 @@
 
 use std::{collections::BTreeSet, fmt, iter, ops::Range};
 
+use paxos_sim::Invariant;
+
 use crate::{
-    Counterexample, Exposure, GoldenResults, Mutant, ScriptResult, clients, panics::catch_panic, replay,
+    Exposure, Kill, Miss, Mutant, Outcome, RunFailure, ScriptResult, clients, panics::catch_panic, replay,
     replay_golden_scripts, replay_with_mutant, search_disk_runs, shortest_run, simulation::simulate,
     timed::simulate_timed, unit::failing_unit_tests, wrong_disk::simulate_disk,
 };
@@ -103,35 +105,6 @@ impl fmt::Display for Layer {
     }
 }
 
-/// One layer's result for one mutant. `paxos mutants --json` prints the strings, so their wording must not change.
-/// `paxos-play/src/mutants/outcome_text.rs` rewords them for the tables.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Outcome {
-    /// The layer killed the mutant. The string describes the failure.
-    Dies(String),
-    /// The layer can observe the bug but didn't find it. The string describes what the layer tried.
-    Survives(String),
-    /// The layer can't observe the bug. The string gives the reason.
-    Blind(&'static str),
-}
-
-impl Outcome {
-    /// The model checker's outcome, given the counterexample that it found, if any.
-    #[must_use]
-    pub fn from_counterexample(counterexample: Option<&Counterexample>) -> Self {
-        match counterexample {
-            Some(run) => Self::Dies(format!("{} choices", run.choices)),
-            None => Self::Survives("all runs".to_owned()),
-        }
-    }
-
-    /// Whether the layer killed the mutant.
-    #[must_use]
-    pub const fn is_killed(&self) -> bool {
-        matches!(self, Self::Dies(_))
-    }
-}
-
 /// How many seeds a randomised layer tries before the mutant counts as a survivor, for each kind of run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SeedBudget {
@@ -173,17 +146,17 @@ pub fn test_with_layer(mutant: Mutant, layer: Layer, budget: SeedBudget) -> Outc
 
     let outcome = catch_panic(|| match layer {
         Layer::Unit => match failing_unit_tests(Some(mutant)).first() {
-            Some(name) => Outcome::Dies((*name).to_owned()),
-            None => Outcome::Survives("all unit tests".to_owned()),
+            Some(name) => Outcome::Dies(Kill::UnitTest(name)),
+            None => Outcome::Survives(Miss::UnitTests),
         },
         Layer::Script => test_with_scripts(mutant),
         Layer::Checker => test_with_checker(mutant),
         Layer::Simulation | Layer::Linearizability => match killing_seeds(mutant, layer, budget).next() {
-            Some((seed, failure)) => Outcome::Dies(format!("seed {seed}: {failure}")),
-            None => Outcome::Survives(format!("{} seeds", budget.seeds(mutant, layer))),
+            Some((seed, failure)) => Outcome::Dies(Kill::Seed(seed, failure)),
+            None => Outcome::Survives(Miss::Seeds(budget.seeds(mutant, layer))),
         },
     });
-    outcome.unwrap_or_else(Outcome::Dies)
+    outcome.unwrap_or_else(|message| Outcome::Dies(Kill::Panic(message)))
 }
 
 /// Replays `mutant`'s script, which must expose the bug. Also replays the correct replica's golden scripts with the
@@ -191,20 +164,17 @@ pub fn test_with_layer(mutant: Mutant, layer: Layer, budget: SeedBudget) -> Outc
 fn test_with_scripts(mutant: Mutant) -> Outcome {
     let inject_bug = true;
     match replay_with_mutant(mutant, mutant.script(), inject_bug) {
-        Ok(ScriptResult { failure: Some(failure), .. }) => match replay_golden_scripts(mutant) {
-            GoldenResults { replayed: 0, .. } => Outcome::Dies(failure),
-            GoldenResults { replayed, changed } => Outcome::Dies(format!("{failure}; {changed} of {replayed} stories")),
-        },
-        Ok(ScriptResult { failure: None, .. }) => Outcome::Survives("its script".to_owned()),
-        Err(error) => Outcome::Survives(error.to_string()),
+        Ok(ScriptResult { failure: Some(failure), .. }) => Outcome::Dies(Kill::Script(failure, replay_golden_scripts(mutant))),
+        Ok(ScriptResult { failure: None, .. }) => Outcome::Survives(Miss::Script),
+        Err(error) => Outcome::Survives(Miss::InvalidScript(error.to_string())),
     }
 }
 
 fn test_with_checker(mutant: Mutant) -> Outcome {
     if mutant.exposure() == Exposure::Disk {
         return match search_disk_runs(Some(mutant), MAX_DISK_SEARCH_DEPTH) {
-            (Some(path), _) => Outcome::Dies(format!("{} choices", path.len())),
-            (None, _) => Outcome::Survives(format!("{MAX_DISK_SEARCH_DEPTH} choices")),
+            (Some(path), _) => Outcome::Dies(Kill::Counterexample { choices: path.len() }),
+            (None, _) => Outcome::Survives(Miss::RunsUpTo(MAX_DISK_SEARCH_DEPTH)),
         };
     }
 
@@ -214,7 +184,7 @@ fn test_with_checker(mutant: Mutant) -> Outcome {
 
 /// Returns the seeds that kill `mutant` in a randomised layer, each with a description of the failure. `budget` limits
 /// the number of seeds to try. The iterator is lazy, and searches for the next seed only when it is advanced.
-pub fn killing_seeds(mutant: Mutant, layer: Layer, budget: SeedBudget) -> impl Iterator<Item = (u64, String)> {
+pub fn killing_seeds(mutant: Mutant, layer: Layer, budget: SeedBudget) -> impl Iterator<Item = (u64, RunFailure)> {
     let inject_bug = true;
     let mut remaining_seeds = 0..budget.seeds(mutant, layer);
     iter::from_fn(move || {
@@ -227,24 +197,24 @@ pub fn killing_seeds(mutant: Mutant, layer: Layer, budget: SeedBudget) -> impl I
 /// Runs one seed of a randomised layer and describes the failure, or returns `None` if `mutant` survives. If
 /// `inject_bug` is false, the correct replica runs in place of the mutant.
 #[must_use]
-pub fn failure_with_seed(seed: u64, mutant: Mutant, inject_bug: bool, layer: Layer) -> Option<String> {
+pub fn failure_with_seed(seed: u64, mutant: Mutant, inject_bug: bool, layer: Layer) -> Option<RunFailure> {
     catch_panic(|| find_killing_seed(mutant, inject_bug, layer, seed..seed + 1).map(|(_, failure)| failure))
-        .unwrap_or_else(Some)
+        .unwrap_or_else(|message| Some(RunFailure::Panic(message)))
 }
 
 /// Finds the first of `seeds` that kills `mutant`, and describes the failure. If `inject_bug` is false, the correct
 /// replica runs in place of the mutant.
-fn find_killing_seed(mutant: Mutant, inject_bug: bool, layer: Layer, seeds: Range<u64>) -> Option<(u64, String)> {
+fn find_killing_seed(mutant: Mutant, inject_bug: bool, layer: Layer, seeds: Range<u64>) -> Option<(u64, RunFailure)> {
     let bug = inject_bug.then_some(mutant);
     match (layer, mutant.exposure()) {
         (Layer::Simulation, Exposure::Search(scenario, _) | Exposure::StoredRun(scenario, _)) => {
             simulate(scenario, bug, seeds)
         }
         (Layer::Simulation, Exposure::Clients) => {
-            clients::find_diverging_states(bug, seeds).map(|seed| (seed, "states differ".to_owned()))
+            clients::find_diverging_states(bug, seeds).map(|seed| (seed, RunFailure::StatesDiffer))
         }
         (Layer::Simulation, Exposure::Disk) => {
-            simulate_disk(bug, seeds).map(|seed| (seed, "DurableBeforeVote".to_owned()))
+            simulate_disk(bug, seeds).map(|seed| (seed, RunFailure::Violates(Invariant::DurableBeforeVote)))
         }
         (Layer::Simulation, Exposure::Liveness(_) | Exposure::Leases(_)) => simulate_timed(mutant, inject_bug, seeds),
         (Layer::Linearizability, Exposure::Search(scenario, _) | Exposure::StoredRun(scenario, _))

@@ -4,7 +4,7 @@
 use paxos_catalogue::{Tuning, acceptors, tuning};
 use paxos_sim::{Happening, Invariant, Script, ScriptError, World};
 
-use crate::{
+use crate::{ScriptFailure, 
     Exposure, History, Make, Mutant, Options, Subject, Visitor, WrongService, clients,
     protocols::{OnlyMutantProtocols, visit_reconfigurable},
     run_disk_commands, store_world, timed, visit,
@@ -15,8 +15,8 @@ use crate::{
 pub struct ScriptResult {
     /// The script, with the effects written below each command.
     pub text: String,
-    /// A description of the failure that the run shows, or `None` if it shows none.
-    pub failure: Option<String>,
+    /// The failure that the run shows, if any.
+    pub failure: Option<ScriptFailure>,
 }
 
 /// Replays the script `text` with `mutant`. If `inject_bug` is false, the correct replica runs in place of the mutant.
@@ -52,14 +52,14 @@ pub fn replay_with_mutant(mutant: Mutant, text: &str, inject_bug: bool) -> Resul
     let replayed = script.replay(store_world(bug, script.header.setting(), takes_snapshots), &mut record_event)?;
 
     let failure = clients::linearizability_violation(&history.into_calls())
-        .map(|explanation| format!("not linearizable: {}", explanation.misfit));
+        .map(|explanation| ScriptFailure::Other(format!("not linearizable: {}", explanation.misfit)));
     Ok(ScriptResult { text: replayed.text, failure })
 }
 
 /// Replays `mutant`'s script with the correct replica and returns the failure, although there should be none. Most
 /// scripts stop early, because the correct replica doesn't send the message that the next command delivers. In that
 /// case, only the commands before it are replayed.
-pub(crate) fn reference_failure(mutant: Mutant) -> Option<String> {
+pub(crate) fn reference_failure(mutant: Mutant) -> Option<ScriptFailure> {
     let script = mutant.script();
     let replay_without_bug = |text: &str| replay_with_mutant(mutant, text, false);
     let error = match replay_without_bug(script) {
@@ -73,7 +73,7 @@ pub(crate) fn reference_failure(mutant: Mutant) -> Option<String> {
         // replica.
         Ok(_) if matches!(mutant.exposure(), Exposure::Liveness(_)) => None,
         Ok(result) => result.failure,
-        Err(error) => Some(format!("cannot replay the script: {error}")),
+        Err(error) => Some(ScriptFailure::Other(format!("cannot replay the script: {error}"))),
     }
 }
 
@@ -85,7 +85,7 @@ fn replay_on_disk(text: &str, bug: Option<Mutant>) -> Result<ScriptResult, Scrip
 
     Ok(ScriptResult {
         text: replayed.text,
-        failure: replayed.lost_data.then(|| "violates DurableBeforeVote".to_owned()),
+        failure: replayed.lost_data.then_some(ScriptFailure::Violates(Invariant::DurableBeforeVote, None)),
     })
 }
 
@@ -109,12 +109,12 @@ impl Visitor<char> for Replay {
         let replayed = self.script.replay(World::new(setting, |id| make(id, initial_quorums)), &mut ())?;
 
         let failure = match self.mutant.exposure() {
-            Exposure::Liveness(_) => timed::missing_progress(self.mutant, &replayed.world).map(str::to_owned),
+            Exposure::Liveness(_) => timed::missing_progress(self.mutant, &replayed.world).map(|reason| ScriptFailure::Other(reason.to_owned())),
             _ => {
                 let expected = self.script.header.expect;
                 let is_expected = |invariant: Invariant| expected.is_none_or(|expected| expected == invariant);
                 let violation = replayed.violated.iter().rev().find(|(invariant, _)| is_expected(*invariant));
-                violation.map(|(invariant, line)| format!("violates {invariant}, line {line}"))
+                violation.map(|(invariant, line)| ScriptFailure::Violates(*invariant, Some(*line)))
             }
         };
         Ok(ScriptResult { text: replayed.text, failure })

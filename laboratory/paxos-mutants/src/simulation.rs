@@ -11,7 +11,7 @@ use paxos_models::simulated::epaxos_bounds;
 use paxos_process::NodeId;
 use paxos_sim::{Bounds, Choice, Invariant, Random, World};
 
-use crate::{
+use crate::{RunFailure, 
     Make, Mutant, Options, Scenario, Subject, Visitor,
     panics::catch_panic,
     protocols::{OnlyMutantProtocols, visit_reconfigurable},
@@ -27,9 +27,9 @@ const LOG_TURNS: u32 = 60;
 const CHOICES_PER_LOG_TURN: usize = 10;
 
 /// Finds the first of `seeds` in which the mutant violates an invariant or panics. Returns the seed, and either the
-/// invariant's name or the panic message. `scenario` gives the size of the cluster. If `bug` is `None`, the nodes are
-/// the real replicas, without any mutant code.
-pub(crate) fn simulate(scenario: Scenario, bug: Option<Mutant>, seeds: Range<u64>) -> Option<(u64, String)> {
+/// invariant or the panic message. `scenario` gives the size of the cluster. If `bug` is `None`, the nodes are the
+/// real replicas, without any mutant code.
+pub(crate) fn simulate(scenario: Scenario, bug: Option<Mutant>, seeds: Range<u64>) -> Option<(u64, RunFailure)> {
     if scenario.membership_changes().next().is_some() {
         let window = scenario.window().unwrap_or(Options::default().log.window);
         let log_options = paxos_multi::Options { window, retain: 0 };
@@ -46,7 +46,7 @@ struct Simulation {
 }
 
 impl Visitor<char> for Simulation {
-    type Output = Option<(u64, String)>;
+    type Output = Option<(u64, RunFailure)>;
 
     fn tuning(&self) -> Tuning {
         self.scenario.tuning
@@ -67,8 +67,8 @@ impl Visitor<char> for Simulation {
 
             match result {
                 Ok(None) => None,
-                Ok(Some(invariant)) => Some((seed, invariant.to_string())),
-                Err(panic_message) => Some((seed, panic_message)),
+                Ok(Some(invariant)) => Some((seed, RunFailure::Violates(invariant))),
+                Err(panic_message) => Some((seed, RunFailure::Panic(panic_message))),
             }
         })
     }

@@ -24,7 +24,7 @@ use paxos_sim::{
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 
-use crate::{Mutant, Subject, Wrong, WrongLog, scenario::parse_request};
+use crate::{RunFailure, Mutant, Subject, Wrong, WrongLog, scenario::parse_request};
 
 /// Finds the first of `seeds` in which `mutant`'s timed scenario misses its deadline or violates an invariant, and
 /// describes the failure. If `inject_bug` is false, the correct replica runs in place of the mutant.
@@ -32,7 +32,7 @@ use crate::{Mutant, Subject, Wrong, WrongLog, scenario::parse_request};
 /// # Panics
 ///
 /// If the mutant has no timed scenario. Only mutants with `Exposure::Liveness` or `Exposure::Leases` have one.
-pub(crate) fn simulate_timed(mutant: Mutant, inject_bug: bool, mut seeds: Range<u64>) -> Option<(u64, String)> {
+pub(crate) fn simulate_timed(mutant: Mutant, inject_bug: bool, mut seeds: Range<u64>) -> Option<(u64, RunFailure)> {
     let bug = inject_bug.then_some(mutant);
     seeds.find_map(|seed| {
         let scenario = TimedScenario::for_mutant(mutant, seed);
@@ -54,8 +54,8 @@ pub(crate) fn simulate_timed(mutant: Mutant, inject_bug: bool, mut seeds: Range<
         }
 
         let failure = match mutant.violated_invariant() {
-            Some(invariant) => invariant.to_string(),
-            None => format!("late after {} ticks", scenario.deadline),
+            Some(invariant) => RunFailure::Violates(invariant),
+            None => RunFailure::Late { deadline: scenario.deadline },
         };
         Some((seed, failure))
     })

@@ -13,7 +13,7 @@ use paxos_models::{
     claims::{self, OneWayPartition, Protocol},
 };
 use paxos_mutants::{
-    CheckerResult, Exposure, Layer, Mutant, SeedBudget, WrongEpaxos, WrongLog, WrongRaft, failure_with_seed,
+    CheckerResult, Exposure, Layer, Mutant, RunFailure, SeedBudget, WrongEpaxos, WrongLog, WrongRaft, failure_with_seed,
     killing_seeds, map_in_parallel, model_check_references, replay_with_mutant, shortest_run, test_references,
     test_with_layer,
 };
@@ -148,12 +148,9 @@ fn load_seeds() -> BTreeMap<String, u64> {
 
 /// Whether `failure` comes from a check or from one of the two known assertions, one in the roles and one in the store.
 /// Any other panic may be a bug in the mutant's wrapper.
-fn is_known_failure(failure: &str) -> bool {
-    let is_failed_check =
-        failure.ends_with(" calls") || failure.starts_with("late after ") || failure == "states differ";
-    let is_known_assertion =
-        failure.starts_with("Agreement: ") || failure.contains(" is applied, but the next slot is ");
-    is_failed_check || is_known_assertion || failure.parse::<Invariant>().is_ok()
+fn is_known_failure(failure: &RunFailure) -> bool {
+    let RunFailure::Panic(message) = failure else { return true };
+    message.starts_with("Agreement: ") || message.contains(" is applied, but the next slot is ")
 }
 
 #[test]

@@ -58,9 +58,9 @@ impl Row {
 
         let layer_entry = |(layer, outcome): &(Layer, Outcome)| {
             let (verdict, details) = match outcome {
-                Outcome::Dies(failure) => ("dies", failure.as_str()),
-                Outcome::Survives(bound) => ("survives", bound.as_str()),
-                Outcome::Blind(reason) => ("blind", *reason),
+                Outcome::Dies(failure) => ("dies", failure.to_string()),
+                Outcome::Survives(bound) => ("survives", bound.to_string()),
+                Outcome::Blind(reason) => ("blind", (*reason).to_owned()),
             };
             let is_required = mutant.must_be_killed_by(*layer);
             (layer.name().to_owned(), json!({"outcome": verdict, "by": details, "must": is_required}))
@@ -214,7 +214,7 @@ fn print_key_and_header(layers: &[Layer]) {
 
 fn print_row(row: &Row) {
     let format_outcome =
-        |(layer, outcome): &(Layer, Outcome)| format_cell(*layer, &outcome_text::summary(*layer, outcome));
+        |(layer, outcome): &(Layer, Outcome)| format_cell(*layer, &outcome_text::summary(outcome));
     let cells: Vec<String> = row.outcomes.iter().map(format_outcome).collect();
     say(format!("{:<6} {}", row.mutant, cells.join("  ")).trim_end());
 }

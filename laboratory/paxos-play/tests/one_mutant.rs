@@ -103,8 +103,7 @@ fn no_mutant_needs_a_long_search() {
     }
 }
 
-/// Users' scripts read the JSON values, so they must not change. `src/mutants/outcome_text.rs` rewords them for the
-/// text output.
+/// Users' scripts read the JSON values, so they must not change.
 #[test]
 fn json_results_keep_their_wording() {
     for (name, layer, outcome, details) in [

@@ -11,7 +11,7 @@ use paxos_process::NodeId;
 use paxos_sim::{Happening, World};
 
 use super::first_failing_seed;
-use crate::{
+use crate::{RunFailure, 
     Make, Mutant, Options, Scenario, Subject, Visitor, protocols::OnlyMutantProtocols, targeted_events, visit,
 };
 
@@ -21,7 +21,7 @@ pub(crate) fn check_decision_histories(
     scenario: Scenario,
     bug: Option<Mutant>,
     seeds: Range<u64>,
-) -> Option<(u64, String)> {
+) -> Option<(u64, RunFailure)> {
     visit(scenario.protocol, bug, &Options::default(), OnlyMutantProtocols(HistoryCheck { scenario, seeds }))
 }
 
@@ -32,7 +32,7 @@ struct HistoryCheck {
 }
 
 impl Visitor<char> for HistoryCheck {
-    type Output = Option<(u64, String)>;
+    type Output = Option<(u64, RunFailure)>;
 
     fn any<P: Subject>(self, make: impl Make<P>) -> Self::Output {
         let Self { scenario, seeds } = self;

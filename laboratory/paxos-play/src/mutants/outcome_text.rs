@@ -1,21 +1,8 @@
 //! Turns the outcome of testing a mutant (a protocol with one deliberate bug) in one layer (kind of test) into the text
 //! that `paxos mutants` displays.
-//!
-//! An [`Outcome`] holds the terse text that `--json` prints, such as `seed 3: 12 calls`. Users' scripts may read that
-//! text, so it is reworded only here, where it is displayed.
 
-use paxos_mutants::{Layer, Mutant, Outcome};
+use paxos_mutants::{GoldenResults, Kill, Layer, Miss, Mutant, Outcome, RunFailure, ScriptFailure};
 use paxos_quick::output::grouped;
-use paxos_sim::Invariant;
-
-/// A failed random run, described in two ways.
-struct SeedFailure<'a> {
-    seed: &'a str,
-    /// The text for a cell of the matrix.
-    short_form: String,
-    /// The end of the sentence "The run …".
-    verb_phrase: String,
-}
 
 /// Explains what the cells in this layer's column show in the *kill matrix*, the table of all mutants and layers.
 pub(super) const fn column_key(layer: Layer) -> &'static str {
@@ -38,139 +25,134 @@ pub(super) const fn verdict(outcome: &Outcome) -> &'static str {
 }
 
 /// Returns the outcome in a few words, for a cell of the matrix.
-pub(super) fn summary(layer: Layer, outcome: &Outcome) -> String {
-    let Outcome::Dies(failure) = outcome else { return verdict(outcome).to_owned() };
-    match layer {
-        Layer::Unit => failure.clone(),
-        Layer::Script => failure.replace(", line ", " at line ").replace(" stories", " scripts"),
-        Layer::Checker => failure.replace(" choices", " steps"),
-        Layer::Simulation | Layer::Linearizability => match parse_seed_failure(failure) {
-            Some(SeedFailure { seed, short_form, .. }) => format!("seed {seed}: {short_form}"),
-            None => failure.clone(),
-        },
+pub(super) fn summary(outcome: &Outcome) -> String {
+    let Outcome::Dies(kill) = outcome else { return verdict(outcome).to_owned() };
+    match kill {
+        Kill::UnitTest(_) | Kill::Panic(_) => kill.to_string(),
+        Kill::Script(failure, GoldenResults { replayed: 0, .. }) => summarise_script(failure),
+        Kill::Script(failure, GoldenResults { replayed, changed }) => {
+            format!("{}; {changed} of {replayed} scripts", summarise_script(failure))
+        }
+        Kill::Counterexample { choices } => format!("{choices} steps"),
+        Kill::Seed(seed, failure) => format!("seed {seed}: {}", summarise_run(failure)),
     }
 }
 
 /// Explains the [`verdict`], for the table about a single mutant.
 pub(super) fn details(mutant: Mutant, layer: Layer, outcome: &Outcome) -> String {
     match outcome {
-        Outcome::Dies(failure) => describe_catch(layer, failure),
-        Outcome::Survives(bound) => describe_miss(layer, bound),
+        Outcome::Dies(kill) => describe_kill(kill),
+        Outcome::Survives(miss) => describe_miss(miss),
         Outcome::Blind(reason) => {
             format!("this layer can't see the bug: {}", layer.why_blind(mutant).unwrap_or(reason))
         }
     }
 }
 
-/// Explains how `layer` caught the bug. A `failure` that isn't in the layer's usual format is a panic message.
-fn describe_catch(layer: Layer, failure: &str) -> String {
-    let description = match layer {
-        Layer::Unit => Some(format!("a unit test fails: {failure}")),
-        Layer::Script => Some(describe_script_failure(failure)),
-        Layer::Checker => failure
-            .strip_suffix(" choices")
-            .map(|steps| format!("the model checker finds a violation after {steps} steps")),
-        Layer::Simulation | Layer::Linearizability => parse_seed_failure(failure)
-            .map(|SeedFailure { seed, verb_phrase, .. }| format!("the random run with seed {seed} {verb_phrase}")),
-    };
-    description.unwrap_or_else(|| format!("a node panics: {failure}"))
+fn summarise_script(failure: &ScriptFailure) -> String {
+    match failure {
+        ScriptFailure::Violates(invariant, Some(line)) => format!("violates {invariant} at line {line}"),
+        ScriptFailure::Violates(_, None) | ScriptFailure::Other(_) => failure.to_string(),
+    }
 }
 
-/// Rewords a failure in the script layer, such as `violates Agreement, line 67; 1 of 7 stories`. The first part is
-/// about the mutant's own script. The optional second part counts the regular test scripts ("stories") that also catch
-/// the bug.
-fn describe_script_failure(failure: &str) -> String {
-    let parts = failure.strip_suffix(" stories").and_then(|rest| rest.rsplit_once("; "));
-    let own_failure = parts.map_or(failure, |(own_failure, _)| own_failure);
-    let own_text = if own_failure.starts_with("violates ") {
-        format!("the mutant's script {}", own_failure.replace(", line ", " at line "))
-    } else {
-        format!("the mutant's script fails: {own_failure}")
-    };
-
-    let Some((catch_count, total)) = parts.and_then(|(_, counts)| counts.split_once(" of ")) else { return own_text };
-    let verb = if catch_count == "1" { "catches" } else { "catch" };
-    format!("{own_text}; {catch_count} of the {total} regular test scripts {verb} it")
+fn summarise_run(failure: &RunFailure) -> String {
+    match failure {
+        RunFailure::Violates(invariant) => invariant.to_string(),
+        RunFailure::Late { deadline } => format!("misses a {deadline} ms deadline"),
+        RunFailure::NotLinearizable { calls } => format!("{calls} calls, not linearizable"),
+        RunFailure::StatesDiffer => "the nodes' states differ".to_owned(),
+        RunFailure::Panic(message) => format!("panic: {message}"),
+    }
 }
 
-/// Parses the failure of a random run, such as `seed 3: 12 calls`.
-fn parse_seed_failure(text: &str) -> Option<SeedFailure<'_>> {
-    let (seed, failure) = text.strip_prefix("seed ")?.split_once(": ")?;
-    let missed_deadline = failure.strip_prefix("late after ").and_then(|rest| rest.strip_suffix(" ticks"));
-
-    let (short_form, verb_phrase) = if failure.parse::<Invariant>().is_ok() {
-        (failure.to_owned(), format!("violates {failure}"))
-    } else if let Some(millis) = missed_deadline {
-        (format!("misses a {millis} ms deadline"), format!("doesn't make the expected progress within {millis} ms"))
-    } else if let Some(count) = failure.strip_suffix(" calls") {
-        (
-            format!("{failure}, not linearizable"),
-            format!("has a client history of {count} operations that is not linearizable"),
-        )
-    } else if failure == "states differ" {
-        ("the nodes' states differ".to_owned(), "leaves the nodes in different states".to_owned())
-    } else {
-        (format!("panic: {failure}"), format!("makes a node panic: {failure}"))
-    };
-    Some(SeedFailure { seed, short_form, verb_phrase })
+fn describe_kill(kill: &Kill) -> String {
+    match kill {
+        Kill::UnitTest(name) => format!("a unit test fails: {name}"),
+        Kill::Script(failure, golden_results) => describe_scripts(failure, *golden_results),
+        Kill::Counterexample { choices } => format!("the model checker finds a violation after {choices} steps"),
+        Kill::Seed(seed, failure) => format!("the random run with seed {seed} {}", describe_run(failure)),
+        Kill::Panic(message) => format!("a node panics: {message}"),
+    }
 }
 
-/// Explains that `layer` missed the bug. `bound` says how far it searched, such as `1500 seeds`.
-fn describe_miss(layer: Layer, bound: &str) -> String {
-    match layer {
-        Layer::Unit => "all unit tests pass".to_owned(),
-        Layer::Script if bound == "its script" => "the mutant's script doesn't expose the bug".to_owned(),
-        Layer::Script => format!("cannot replay the mutant's script: {bound}"),
-        Layer::Checker => match bound.strip_suffix(" choices") {
-            Some(steps) => format!("the model checker finds no violation within {steps} steps"),
-            None => "the model checker finds no violation".to_owned(),
-        },
-        Layer::Simulation | Layer::Linearizability => {
-            let seed_count = bound.strip_suffix(" seeds").and_then(|count| count.parse::<usize>().ok());
-            match seed_count {
-                Some(count) => format!("not caught by any of {} seeds", grouped(count)),
-                None => bound.to_owned(),
-            }
+/// Describes how the mutant's own script fails, and how many of the regular test scripts also catch the bug.
+fn describe_scripts(failure: &ScriptFailure, GoldenResults { replayed, changed }: GoldenResults) -> String {
+    let own_text = match failure {
+        ScriptFailure::Violates(..) => format!("the mutant's script {}", summarise_script(failure)),
+        ScriptFailure::Other(reason) => format!("the mutant's script fails: {reason}"),
+    };
+    if replayed == 0 {
+        return own_text;
+    }
+
+    let verb = if changed == 1 { "catches" } else { "catch" };
+    format!("{own_text}; {changed} of the {replayed} regular test scripts {verb} it")
+}
+
+/// Returns the end of the sentence "The run …".
+fn describe_run(failure: &RunFailure) -> String {
+    match failure {
+        RunFailure::Violates(invariant) => format!("violates {invariant}"),
+        RunFailure::Late { deadline } => format!("doesn't make the expected progress within {deadline} ms"),
+        RunFailure::NotLinearizable { calls } => {
+            format!("has a client history of {calls} operations that is not linearizable")
+        }
+        RunFailure::StatesDiffer => "leaves the nodes in different states".to_owned(),
+        RunFailure::Panic(message) => format!("makes a node panic: {message}"),
+    }
+}
+
+fn describe_miss(miss: &Miss) -> String {
+    match miss {
+        Miss::UnitTests => "all unit tests pass".to_owned(),
+        Miss::Script => "the mutant's script doesn't expose the bug".to_owned(),
+        Miss::InvalidScript(reason) => format!("cannot replay the mutant's script: {reason}"),
+        Miss::AllRuns => "the model checker finds no violation".to_owned(),
+        Miss::RunsUpTo(choices) => format!("the model checker finds no violation within {choices} steps"),
+        Miss::Seeds(count) => format!("not caught by any of {} seeds", grouped(*count as usize)),
+        Miss::FirstSeeds { tried, total } => {
+            format!("not caught by the first {} of {} seeds", grouped(*tried as usize), grouped(*total as usize))
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use paxos_mutants::{Layer, Outcome};
+    use paxos_sim::Invariant;
 
-    use super::{describe_catch, describe_miss, summary};
+    use super::*;
 
     #[test]
     fn each_kind_of_random_run_failure_is_described() {
         for (failure, short_form, verb_phrase) in [
-            ("Agreement", "Agreement", "violates Agreement"),
-            ("late after 49 ticks", "misses a 49 ms deadline", "doesn't make the expected progress within 49 ms"),
-            ("5 calls", "5 calls, not linearizable", "has a client history of 5 operations that is not linearizable"),
-            ("states differ", "the nodes' states differ", "leaves the nodes in different states"),
-            ("Agreement: a and b", "panic: Agreement: a and b", "makes a node panic: Agreement: a and b"),
+            (RunFailure::Violates(Invariant::Agreement), "Agreement", "violates Agreement"),
+            (RunFailure::Late { deadline: 49 }, "misses a 49 ms deadline", "doesn't make the expected progress within 49 ms"),
+            (RunFailure::NotLinearizable { calls: 5 }, "5 calls, not linearizable", "has a client history of 5 operations that is not linearizable"),
+            (RunFailure::StatesDiffer, "the nodes' states differ", "leaves the nodes in different states"),
+            (RunFailure::Panic("a and b".to_owned()), "panic: a and b", "makes a node panic: a and b"),
         ] {
-            let text = format!("seed 3: {failure}");
-            assert_eq!(describe_catch(Layer::Simulation, &text), format!("the random run with seed 3 {verb_phrase}"));
-            assert_eq!(summary(Layer::Simulation, &Outcome::Dies(text)), format!("seed 3: {short_form}"));
+            let kill = Kill::Seed(3, failure);
+            assert_eq!(describe_kill(&kill), format!("the random run with seed 3 {verb_phrase}"));
+            assert_eq!(summary(&Outcome::Dies(kill)), format!("seed 3: {short_form}"));
         }
     }
 
     #[test]
     fn the_mutants_script_is_reported_apart_from_the_regular_scripts() {
         assert_eq!(
-            describe_catch(Layer::Script, "violates Agreement, line 67; 1 of 7 stories"),
+            describe_scripts(&ScriptFailure::Violates(Invariant::Agreement, Some(67)), GoldenResults { replayed: 7, changed: 1 }),
             "the mutant's script violates Agreement at line 67; 1 of the 7 regular test scripts catches it"
         );
         assert_eq!(
-            describe_catch(Layer::Script, "violates DurableBeforeVote"),
+            describe_scripts(&ScriptFailure::Violates(Invariant::DurableBeforeVote, None), GoldenResults::default()),
             "the mutant's script violates DurableBeforeVote"
         );
     }
 
     #[test]
     fn a_miss_reports_how_far_the_search_went() {
-        assert_eq!(describe_miss(Layer::Simulation, "1500 seeds"), "not caught by any of 1,500 seeds");
-        assert_eq!(describe_miss(Layer::Checker, "7 choices"), "the model checker finds no violation within 7 steps");
+        assert_eq!(describe_miss(&Miss::Seeds(1_500)), "not caught by any of 1,500 seeds");
+        assert_eq!(describe_miss(&Miss::RunsUpTo(7)), "the model checker finds no violation within 7 steps");
     }
 }

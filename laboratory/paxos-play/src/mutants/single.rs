@@ -14,11 +14,11 @@
 use std::{process::ExitCode, time::Duration};
 
 use paxos_mutants::{
-    Exposure, Layer, Mutant, Outcome, SeedBudget, failure_with_seed, replay_with_mutant, test_with_layer,
+    Exposure, Kill, Layer, Miss, Mutant, Outcome, SeedBudget, failure_with_seed, replay_with_mutant, test_with_layer,
 };
 use paxos_quick::{
     flags::mutants::Mutants,
-    output::{UNDECIDED, called, grouped, say},
+    output::{UNDECIDED, called, say},
     progress::styled_bar,
 };
 use paxos_sim::Script;
@@ -133,7 +133,7 @@ fn replay_counterexample(mutant: Mutant) -> Option<Outcome> {
 
     let script = Script::parse(mutant.script()).ok()?;
     let (_, commands) = script.texts();
-    Some(Outcome::Dies(format!("{} choices", commands.len())))
+    Some(Outcome::Dies(Kill::Counterexample { choices: commands.len() }))
 }
 
 /// Runs the seed that [`KNOWN_SEEDS`] lists for this mutant and layer. Returns `None` if there is no such seed or it no
@@ -152,9 +152,8 @@ fn try_first_seeds(mutant: Mutant, layer: Layer, full_budget: SeedBudget) -> Out
         return outcome;
     }
 
-    let [tried_count, total_count] =
-        [SAMPLE_BUDGET, full_budget].map(|budget| grouped(budget.seeds(mutant, layer) as usize));
-    Outcome::Survives(format!("not caught by the first {tried_count} of {total_count} seeds"))
+    let [tried, total] = [SAMPLE_BUDGET, full_budget].map(|budget| budget.seeds(mutant, layer));
+    Outcome::Survives(Miss::FirstSeeds { tried, total })
 }
 
 /// Runs a layer in full, with a progress bar for a search. Stores the model checker's detailed result in `row`.
@@ -181,8 +180,8 @@ fn run_in_full(row: &mut Row, layer: Layer, budget: SeedBudget) -> Outcome {
             bar.finish_and_clear();
 
             match failure {
-                Some(description) => Outcome::Dies(description),
-                None => Outcome::Survives(format!("{seed_count} seeds")),
+                Some(kill) => Outcome::Dies(kill),
+                None => Outcome::Survives(Miss::Seeds(seed_count)),
             }
         }
         _ => test_with_layer(mutant, layer, budget),
@@ -190,7 +189,7 @@ fn run_in_full(row: &mut Row, layer: Layer, budget: SeedBudget) -> Outcome {
 }
 
 /// Describes how `seed` kills the mutant, or returns `None` if it doesn't.
-fn try_seed(seed: u64, mutant: Mutant, layer: Layer) -> Option<String> {
+fn try_seed(seed: u64, mutant: Mutant, layer: Layer) -> Option<Kill> {
     let inject_bug = true;
-    failure_with_seed(seed, mutant, inject_bug, layer).map(|failure| format!("seed {seed}: {failure}"))
+    failure_with_seed(seed, mutant, inject_bug, layer).map(|failure| Kill::Seed(seed, failure))
 }
