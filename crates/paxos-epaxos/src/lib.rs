@@ -113,8 +113,10 @@ mod command;
 mod instance;
 mod message;
 mod note;
-mod observed;
 mod replica;
+
+// rustdoc lists methods in the order of their modules, and `replica` has the ones that users need.
+mod observed;
 
 pub use command::{Access, Cell, Command, Content, Deps, Highest, Keys, Numbers};
 pub use message::{Effects, Event, Message, Output, Page, Record, Report, Request, Timer};

@@ -30,6 +30,13 @@ use self::{
 use crate::{Command, Content, Effects, Event, Keys, Message, Output, Record, Request, Timer, instance::Instances};
 
 /// One node of an EPaxos\* cluster that replicates commands of type `C`.
+///
+/// Create a node with [`new`](Self::new). Pass each event to [`step`](Process::step) and carry out the effects that it
+/// produces. After a restart, first pass each stored record to [`replay`](Process::replay).
+///
+/// Send any node [`Request::Propose`] to replicate a command, and wait for [`Output::Executed`]. [`keys`](Self::keys)
+/// returns the state that the node's executed commands have produced. [`pipelining`](Self::pipelining) and
+/// [`retaining`](Self::retaining) adjust its limits.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Replica<C: Command> {
     pub(crate) id: NodeId,
@@ -92,6 +99,12 @@ impl<C: Command> Replica<C> {
         }
     }
 
+    /// The application's state after the commands that this node has executed. It may be stale.
+    #[must_use]
+    pub const fn keys(&self) -> &Keys<C> {
+        &self.keys
+    }
+
     /// Sets how many executed commands the node retains for lagging peers. The default is 65,536, and the node never
     /// retains more than 32 MiB of them. A peer that is missing an older command receives a snapshot instead.
     #[must_use]
@@ -117,12 +130,6 @@ impl<C: Command> Replica<C> {
     #[must_use]
     pub const fn id(&self) -> NodeId {
         self.id
-    }
-
-    /// The application's state after the commands that this node has executed. It may be stale.
-    #[must_use]
-    pub const fn keys(&self) -> &Keys<C> {
-        &self.keys
     }
 
     /// The number of commands that this node has executed, including no-ops. Two nodes with the same count may have

@@ -27,6 +27,15 @@ use paxos_quorums::Quorums;
 use crate::{Options, ProgressTracker};
 
 /// A Multi-Paxos node: a proposer, an acceptor and a learner that share one log on disk.
+///
+/// Create a node with [`shipped`](Self::shipped), or with [`new`](Self::new) to choose its [`Options`]. Pass each event
+/// to [`step`](Process::step) and carry out the effects that it produces. After a restart, first pass each stored
+/// record to [`replay`](Process::replay). [`Driver`](crate::Driver) can do both for you, on your own disk and network.
+///
+/// If the node [`serves`](Self::serves) clients, send it [`Request::Propose`] to append a command to the log.
+/// Otherwise, try the node that [`leader`](Self::leader) returns. Every node reports the chosen commands in order, as
+/// [`Output::Chosen`]. The other methods enable extensions, such as [`leased`](Self::leased) and
+/// [`changeable`](Self::changeable), or inspect the node's state.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Replica<V> {
@@ -79,6 +88,13 @@ pub struct Replica<V> {
 }
 
 impl<V: Value> Replica<V> {
+    /// Creates a node configured as in real clusters. This is shorthand for [`new`](Self::new) with the default
+    /// [`Options`]. After a restart, replay the node's records before using it.
+    #[must_use]
+    pub fn shipped(id: NodeId, quorums: Quorums) -> Self {
+        Self::new(id, quorums, Options::default())
+    }
+
     /// Creates a node in the cluster that `quorums` describes. Call this both at the node's first start and after each
     /// restart. After a restart, replay the node's records before using it.
     ///
@@ -122,6 +138,25 @@ impl<V: Value> Replica<V> {
         }
     }
 
+    /// Whether this node accepts commands and reads. It does if it believes it is the leader and knows the chosen value
+    /// of every slot that may have been decided in a lower ballot.
+    #[must_use]
+    pub const fn serves(&self) -> bool {
+        self.serves
+    }
+
+    /// The node that this node believes to be the leader. The belief can be wrong.
+    #[must_use]
+    pub const fn leader(&self) -> Option<NodeId> {
+        self.detector.leader()
+    }
+
+    /// The ballot in which this node believes it is the leader, if any.
+    #[must_use]
+    pub const fn leads(&self) -> Option<Ballot> {
+        self.proposer.leads()
+    }
+
     /// This node's ID.
     #[must_use]
     pub const fn id(&self) -> NodeId {
@@ -144,25 +179,6 @@ impl<V: Value> Replica<V> {
     #[must_use]
     pub const fn learner(&self) -> &Learner<V> {
         &self.learner
-    }
-
-    /// The node that this node believes to be the leader. The belief can be wrong.
-    #[must_use]
-    pub const fn leader(&self) -> Option<NodeId> {
-        self.detector.leader()
-    }
-
-    /// Whether this node accepts commands and reads. It does if it believes it is the leader and knows the chosen value
-    /// of every slot that may have been decided in a lower ballot.
-    #[must_use]
-    pub const fn serves(&self) -> bool {
-        self.serves
-    }
-
-    /// The ballot in which this node believes it is the leader, if any.
-    #[must_use]
-    pub const fn leads(&self) -> Option<Ballot> {
-        self.proposer.leads()
     }
 
     /// Dispatches a message to its handler. A node also sends messages to itself, and handles them like messages from

@@ -3,11 +3,10 @@
 
 use paxos_leader::Handover;
 use paxos_messages::{Tunable, Tuning};
-use paxos_process::{NodeId, Value};
-use paxos_quorums::Quorums;
+use paxos_process::Value;
 
 use crate::{
-    Options, Replica,
+    Replica,
     replica::{long_election::LongElection, transfer_lag::LagCheck},
 };
 
@@ -27,13 +26,6 @@ impl<V: Value> Tunable for Replica<V> {
 }
 
 impl<V: Value> Replica<V> {
-    /// Creates a node configured as in real clusters. This is shorthand for [`new`](Self::new) with the default
-    /// [`Options`]. After a restart, replay the node's records before using it.
-    #[must_use]
-    pub fn shipped(id: NodeId, quorums: Quorums) -> Self {
-        Self::new(id, quorums, Options::default())
-    }
-
     /// The tuning options that are enabled on this replica.
     #[must_use]
     pub fn tuning(&self) -> Tuning {
@@ -52,9 +44,11 @@ impl<V: Value> Replica<V> {
 
 #[cfg(test)]
 mod tests {
-    use paxos_process::NodeSet;
+    use paxos_process::{NodeId, NodeSet};
+    use paxos_quorums::Quorums;
 
     use super::*;
+    use crate::Options;
 
     fn quorums() -> Quorums {
         Quorums::majority(NodeSet::first(3)).unwrap()

@@ -25,6 +25,15 @@ use paxos_quorums::Quorums;
 use crate::{Effects, Event, LeaderState, Log, Message, Options, Record, Term};
 
 /// A Raft node, which at any time is a follower, a candidate or the leader.
+///
+/// Create a node with [`shipped`](Self::shipped), or with [`new`](Self::new) to choose its [`Options`]. Pass each event
+/// to [`step`](Process::step) and carry out the effects that it produces. After a restart, first pass each stored
+/// record to [`replay`](Process::replay). [`Driver`](crate::Driver) can do both for you, on your own disk and network.
+///
+/// If the node [`serves`](Self::serves) clients, send it [`Request::Propose`](paxos_messages::multi::Request::Propose)
+/// to append a command to the log. Otherwise, try the node that [`leader`](Self::leader) returns. Every node reports
+/// the chosen commands in order, as [`Output::Chosen`](paxos_messages::multi::Output::Chosen). The other methods enable
+/// extensions, such as [`leased`](Self::leased) and [`changeable`](Self::changeable), or inspect the node's state.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Replica<V> {
@@ -83,6 +92,13 @@ pub(crate) enum Role {
 }
 
 impl<V: Value> Replica<V> {
+    /// Creates a node configured as in real clusters. This is shorthand for [`new`](Self::new) with the default
+    /// [`Options`]. After a restart, replay the node's records before using it.
+    #[must_use]
+    pub fn shipped(id: NodeId, quorums: Quorums) -> Self {
+        Self::new(id, quorums, Options::default())
+    }
+
     /// Creates a node in the cluster that `quorums` describes. After a restart, replay the node's records before using
     /// it.
     ///
@@ -128,6 +144,25 @@ impl<V: Value> Replica<V> {
         }
     }
 
+    /// Whether this node accepts commands and reads. It does once it is the leader and has committed an entry from its
+    /// own term, because it then knows all the entries that were committed in earlier terms (§8).
+    #[must_use]
+    pub fn serves(&self) -> bool {
+        self.leads().is_some() && self.log.position(self.chosen).is_some_and(|chosen| chosen.term == self.term)
+    }
+
+    /// The node that this one believes to be the leader. This may be out of date.
+    #[must_use]
+    pub const fn leader(&self) -> Option<NodeId> {
+        self.detector.leader()
+    }
+
+    /// If this node believes that it is the leader, returns its term as a ballot.
+    #[must_use]
+    pub fn leads(&self) -> Option<Ballot> {
+        matches!(self.role, Role::Leader(_)).then_some(Ballot { round: self.term.0, node: self.id })
+    }
+
     /// This node's ID.
     #[must_use]
     pub const fn id(&self) -> NodeId {
@@ -150,25 +185,6 @@ impl<V: Value> Replica<V> {
     #[must_use]
     pub const fn chosen(&self) -> Slot {
         self.chosen
-    }
-
-    /// The node that this one believes to be the leader. This may be out of date.
-    #[must_use]
-    pub const fn leader(&self) -> Option<NodeId> {
-        self.detector.leader()
-    }
-
-    /// If this node believes that it is the leader, returns its term as a ballot.
-    #[must_use]
-    pub fn leads(&self) -> Option<Ballot> {
-        matches!(self.role, Role::Leader(_)).then_some(Ballot { round: self.term.0, node: self.id })
-    }
-
-    /// Whether this node accepts commands and reads. It does once it is the leader and has committed an entry from its
-    /// own term, because it then knows all the entries that were committed in earlier terms (§8).
-    #[must_use]
-    pub fn serves(&self) -> bool {
-        self.leads().is_some() && self.log.position(self.chosen).is_some_and(|chosen| chosen.term == self.term)
     }
 
     /// The leader's state, or `None` if this node isn't the leader.
