@@ -1,5 +1,8 @@
 //! The catalogue: the single list of all protocols, with their names and the processes that implement them.
 //!
+//! **This crate is internal and makes no guarantees to programs that import it.** Use `paxos-protocols` or a
+//! protocol's own crate instead.
+//!
 //! A protocol either makes a single decision, replicates a log, replicates registers or orders conflicting commands
 //! (see [`Purpose`]). Each is implemented as a *process*, a state machine without I/O. A *store* is a process that runs
 //! the key-value service on top of one of these protocols.

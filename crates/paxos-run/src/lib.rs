@@ -1,5 +1,8 @@
 //! Describes a *run*, one execution of a cluster, and records it to a file as it happens.
 //!
+//! **This crate is internal and makes no guarantees to programs that import it.** Use the types that `paxos-sim`
+//! re-exports instead.
+//!
 //! The simulator and real nodes share this crate, so that a node doesn't have to depend on the simulator. A [`Header`]
 //! describes the cluster in which a run takes place. With the `recorder` feature, a `Recorder` writes the run in the
 //! `paxos-run/1` format.

@@ -1,5 +1,7 @@
-//! Tests your own state machine in a simulated cluster. `paxos-server` re-exports [`Simulation`] when its `simulation`
-//! feature is enabled. You can also use this crate directly:
+//! Tests your own state machine in a simulated cluster.
+//!
+//! **This crate is internal and makes no guarantees to programs that import it.** Use `paxos-server` instead, which
+//! re-exports [`Simulation`] when its `simulation` feature is enabled.
 //!
 //! ```toml
 //! [dependencies]
