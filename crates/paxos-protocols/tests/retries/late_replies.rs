@@ -40,6 +40,7 @@ fn one_late_reply_has_only_a_short_effect() {
     // n3's promise for the read is still in flight.
     let intervals = retry_intervals_in_an_outage(&mut cluster);
     let expected = with_tick_delay(Timeouts::default().retry);
+    assert!(intervals[..3].iter().any(|interval| interval > expected.end()), "no backoff: {intervals:?}");
     assert!(intervals[3..].iter().all(|interval| expected.contains(interval)), "{intervals:?}");
 }
 

@@ -197,8 +197,16 @@ fn summary_and_expected_results_say_that_a_latency_is_missing() {
     assert!(claims.iter().all(|claim| !claim.found.contains("NaN")), "{claims:?}");
     assert!(claims.iter().any(|claim| claim.found.contains("unknown")), "{claims:?}");
 
+    let mut closed_loop = experiment.results.clone();
     let row = first_row(experiment);
     assert!(row[0].starts_with("overloaded"), "{row:?}");
+
+    // Clients that wait for each response can't overload the store, so there is then no reason for the missing latency.
+    for (point, cell) in closed_loop.points.iter_mut().zip(scenario_points("regions", "multi", "")) {
+        point.cell = cell;
+    }
+    let row = first_row(Experiment::new(scenario("regions").unwrap(), closed_loop));
+    assert!(row[0].starts_with("unknown"), "{row:?}");
 }
 
 fn write_report(experiment: Experiment) -> TempDir {
