@@ -32,7 +32,7 @@ mod sampling;
 mod table;
 mod writes;
 
-use std::{env, path::Path, time::Duration};
+use std::{path::Path, time::Duration};
 
 use criterion::Criterion;
 use paxos_instances::{OfBasic, OfFast};

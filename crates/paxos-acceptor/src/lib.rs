@@ -179,6 +179,5 @@ pub mod multi;
 pub use paxos_messages as messages;
 pub use paxos_process as process;
 
-
 #[cfg(test)]
 mod testing;

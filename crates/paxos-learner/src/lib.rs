@@ -217,6 +217,5 @@ pub use paxos_messages as messages;
 pub use paxos_process as process;
 pub use paxos_quorums as quorums;
 
-
 #[cfg(test)]
 mod testing;

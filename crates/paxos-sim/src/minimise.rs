@@ -127,10 +127,7 @@ impl<'a, P: Observed + Clone + Hash> Minimiser<'a, P> {
             self.remove_nodes(matching);
             // Removing a request changes the slots of later messages, which only `Similar` can make up for.
             if matching == Matching::Similar {
-                self.remove_in_chunks(
-                    |step| matches!(step, Choice::Request(..) | Choice::Hold(..)),
-                    matching,
-                );
+                self.remove_in_chunks(|step| matches!(step, Choice::Request(..) | Choice::Hold(..)), matching);
             }
             self.remove_in_chunks(|_| true, matching);
 
@@ -245,7 +242,12 @@ impl<P: Observed> RecordedStep<P> {
             | Choice::Crash(node)
             | Choice::CrashKeeping(node, _)
             | Choice::Restart(node)
-            | Choice::Lose(node) | Choice::Hold(node, _) | Choice::Copy(node) | Choice::Restore(node) | Choice::Checkpoint(node) | Choice::BeginSync(node) => *node == id,
+            | Choice::Lose(node)
+            | Choice::Hold(node, _)
+            | Choice::Copy(node)
+            | Choice::Restore(node)
+            | Choice::Checkpoint(node)
+            | Choice::BeginSync(node) => *node == id,
             Choice::Cut(from, to) | Choice::Heal(from, to) => *from == id || *to == id,
         }
     }

@@ -353,7 +353,16 @@ impl Tally {
             Choice::Fire(..) => self.fired += 1,
             Choice::Crash(_) | Choice::CrashKeeping(..) => self.crashes += 1,
             Choice::Cut(..) => self.cuts += 1,
-            Choice::Request(..) | Choice::Sync(_) | Choice::Restart(_) | Choice::Lose(_) | Choice::Heal(..) | Choice::Hold(..) | Choice::Copy(_) | Choice::Restore(_) | Choice::Checkpoint(_) | Choice::BeginSync(_) => {}
+            Choice::Request(..)
+            | Choice::Sync(_)
+            | Choice::Restart(_)
+            | Choice::Lose(_)
+            | Choice::Heal(..)
+            | Choice::Hold(..)
+            | Choice::Copy(_)
+            | Choice::Restore(_)
+            | Choice::Checkpoint(_)
+            | Choice::BeginSync(_) => {}
         }
     }
 }

@@ -162,9 +162,16 @@ impl Coverage {
             Choice::Crash(_) | Choice::CrashKeeping(..) => Self::CRASH,
             Choice::Lose(_) => Self::LOSS,
             Choice::Cut(..) => Self::CUT,
-            Choice::Deliver(_) | Choice::Request(..) | Choice::Sync(_) | Choice::Restart(_) | Choice::Heal(..) | Choice::Hold(..) | Choice::Copy(_) | Choice::Restore(_) | Choice::Checkpoint(_) | Choice::BeginSync(_) => {
-                Self::NONE
-            }
+            Choice::Deliver(_)
+            | Choice::Request(..)
+            | Choice::Sync(_)
+            | Choice::Restart(_)
+            | Choice::Heal(..)
+            | Choice::Hold(..)
+            | Choice::Copy(_)
+            | Choice::Restore(_)
+            | Choice::Checkpoint(_)
+            | Choice::BeginSync(_) => Self::NONE,
         };
         *self = self.union(Self::STEP).union(fault);
     }

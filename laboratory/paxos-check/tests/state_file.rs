@@ -202,7 +202,8 @@ fn an_unusable_file_is_rejected_and_left_unchanged() {
     let assert_search_rejected =
         |model: &str, bounds: &Bounds<Request<char>>, limits: &Limits, expected_message: &str| {
             assert_rejected(&file, &bytes, expected_message, || {
-                try_check(&world, bounds, limits, Some((&file, model)), |_| {}).map_err(|error| error.file_error_or_panic(&world))
+                try_check(&world, bounds, limits, Some((&file, model)), |_| {})
+                    .map_err(|error| error.file_error_or_panic(&world))
             });
         };
     assert_search_rejected("basic M2", &bounds, &Limits::default(), "model basic M2");

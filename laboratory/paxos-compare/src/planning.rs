@@ -10,8 +10,8 @@ use std::{
 use anyhow::Context as _;
 use clap::ValueEnum as _;
 use paxos_bench::{
-    Archive, Backend, Cell, Contender, Effort, Experiment, Processes, Results, Scenario, changed_points,
-    format_option, scenarios,
+    Archive, Backend, Cell, Contender, Effort, Experiment, Processes, Results, Scenario, changed_points, format_option,
+    scenarios,
 };
 use paxos_quick::{
     flags::bench::{Environment, ScenarioOptions},

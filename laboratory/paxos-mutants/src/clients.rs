@@ -23,7 +23,9 @@ pub(crate) use store::{check_store_histories, find_diverging_states};
 fn first_failing_seed(mut seeds: Range<u64>, run_seed: impl Fn(u64) -> Vec<Call>) -> Option<(u64, RunFailure)> {
     seeds.find_map(|seed| {
         let failure = match catch_panic(|| run_seed(seed)) {
-            Ok(history) => linearizability_violation(&history).map(|_| RunFailure::NotLinearizable { calls: history.len() }),
+            Ok(history) => {
+                linearizability_violation(&history).map(|_| RunFailure::NotLinearizable { calls: history.len() })
+            }
             Err(panic_message) => Some(RunFailure::Panic(panic_message)),
         };
         failure.map(|failure| (seed, failure))

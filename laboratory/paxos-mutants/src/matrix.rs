@@ -164,7 +164,9 @@ pub fn test_with_layer(mutant: Mutant, layer: Layer, budget: SeedBudget) -> Outc
 fn test_with_scripts(mutant: Mutant) -> Outcome {
     let inject_bug = true;
     match replay_with_mutant(mutant, mutant.script(), inject_bug) {
-        Ok(ScriptResult { failure: Some(failure), .. }) => Outcome::Dies(Kill::Script(failure, replay_golden_scripts(mutant))),
+        Ok(ScriptResult { failure: Some(failure), .. }) => {
+            Outcome::Dies(Kill::Script(failure, replay_golden_scripts(mutant)))
+        }
         Ok(ScriptResult { failure: None, .. }) => Outcome::Survives(Miss::Script),
         Err(error) => Outcome::Survives(Miss::InvalidScript(error.to_string())),
     }

@@ -4,8 +4,8 @@
 use paxos_catalogue::{Tuning, acceptors, tuning};
 use paxos_sim::{Happening, Invariant, Script, ScriptError, World};
 
-use crate::{ScriptFailure, 
-    Exposure, History, Make, Mutant, Options, Subject, Visitor, WrongService, clients,
+use crate::{
+    Exposure, History, Make, Mutant, Options, ScriptFailure, Subject, Visitor, WrongService, clients,
     protocols::{OnlyMutantProtocols, visit_reconfigurable},
     run_disk_commands, store_world, timed, visit,
 };
@@ -109,7 +109,8 @@ impl Visitor<char> for Replay {
         let replayed = self.script.replay(World::new(setting, |id| make(id, initial_quorums)), &mut ())?;
 
         let failure = match self.mutant.exposure() {
-            Exposure::Liveness(_) => timed::missing_progress(self.mutant, &replayed.world).map(|reason| ScriptFailure::Other(reason.to_owned())),
+            Exposure::Liveness(_) => timed::missing_progress(self.mutant, &replayed.world)
+                .map(|reason| ScriptFailure::Other(reason.to_owned())),
             _ => {
                 let expected = self.script.header.expect;
                 let is_expected = |invariant: Invariant| expected.is_none_or(|expected| expected == invariant);

@@ -11,8 +11,8 @@ use paxos_models::simulated::epaxos_bounds;
 use paxos_process::NodeId;
 use paxos_sim::{Bounds, Choice, Invariant, Random, World};
 
-use crate::{RunFailure, 
-    Make, Mutant, Options, Scenario, Subject, Visitor,
+use crate::{
+    Make, Mutant, Options, RunFailure, Scenario, Subject, Visitor,
     panics::catch_panic,
     protocols::{OnlyMutantProtocols, visit_reconfigurable},
     scenario::parse_request,

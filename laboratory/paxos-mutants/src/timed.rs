@@ -24,7 +24,7 @@ use paxos_sim::{
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 
-use crate::{RunFailure, Mutant, Subject, Wrong, WrongLog, scenario::parse_request};
+use crate::{Mutant, RunFailure, Subject, Wrong, WrongLog, scenario::parse_request};
 
 /// Finds the first of `seeds` in which `mutant`'s timed scenario misses its deadline or violates an invariant, and
 /// describes the failure. If `inject_bug` is false, the correct replica runs in place of the mutant.

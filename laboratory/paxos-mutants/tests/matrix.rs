@@ -13,9 +13,9 @@ use paxos_models::{
     claims::{self, OneWayPartition, Protocol},
 };
 use paxos_mutants::{
-    CheckerResult, Exposure, Layer, Mutant, RunFailure, SeedBudget, WrongEpaxos, WrongLog, WrongRaft, failure_with_seed,
-    killing_seeds, map_in_parallel, model_check_references, replay_with_mutant, shortest_run, test_references,
-    test_with_layer,
+    CheckerResult, Exposure, Layer, Mutant, RunFailure, SeedBudget, WrongEpaxos, WrongLog, WrongRaft,
+    failure_with_seed, killing_seeds, map_in_parallel, model_check_references, replay_with_mutant, shortest_run,
+    test_references, test_with_layer,
 };
 use paxos_process::NodeId;
 use paxos_quorums::Quorums;

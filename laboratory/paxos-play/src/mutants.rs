@@ -213,8 +213,7 @@ fn print_key_and_header(layers: &[Layer]) {
 }
 
 fn print_row(row: &Row) {
-    let format_outcome =
-        |(layer, outcome): &(Layer, Outcome)| format_cell(*layer, &outcome_text::summary(outcome));
+    let format_outcome = |(layer, outcome): &(Layer, Outcome)| format_cell(*layer, &outcome_text::summary(outcome));
     let cells: Vec<String> = row.outcomes.iter().map(format_outcome).collect();
     say(format!("{:<6} {}", row.mutant, cells.join("  ")).trim_end());
 }

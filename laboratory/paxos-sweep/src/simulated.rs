@@ -198,10 +198,7 @@ impl<S: System<Process: Scriptable, Load: LoadResults>, const IS_SCRIPTABLE: boo
 
 const fn is_fault<T, Q>(step: &Choice<T, Q>) -> bool {
     use Choice::{Crash, CrashKeeping, Cut, Drop, Duplicate, Lose, Restore};
-    matches!(
-        step,
-        Drop(_) | Duplicate(_) | Crash(_) | CrashKeeping(..) | Lose(_) | Cut(..) | Restore(_)
-    )
+    matches!(step, Drop(_) | Duplicate(_) | Crash(_) | CrashKeeping(..) | Lose(_) | Cut(..) | Restore(_))
 }
 
 /// A workload that has results to report after the run.

@@ -1,7 +1,7 @@
 //! Tests a membership change whose new quorum depends on a node that is far behind.
 
-use paxos_kv::{Tunable as _, Tuning, 
-    Ask, Options, Reply,
+use paxos_kv::{
+    Ask, Options, Reply, Tunable as _, Tuning,
     members::{Changeable, Configuration, Objection, Report},
 };
 use paxos_messages::Slot;

@@ -11,9 +11,7 @@
 //! turns out not to have kept a message, for example because it has restarted or runs an older version.
 
 use alloc::collections::BTreeMap;
-use core::{
-    ops::Range,
-};
+use core::ops::Range;
 
 use paxos_messages::{
     Slot,

@@ -76,11 +76,7 @@ impl Script {
         }
 
         let number = self.lines.last().map_or(1, |line| line.number + 1);
-        lines.push(Line {
-            number,
-            text: "stabilize".to_owned(),
-            command: Some(Command::Stabilize),
-        });
+        lines.push(Line { number, text: "stabilize".to_owned(), command: Some(Command::Stabilize) });
         Self { header, lines }
     }
 
@@ -135,8 +131,7 @@ impl Script {
     ) -> Result<(Replayed<P>, Option<ScriptError>), ScriptError> {
         let transcript = self.run_commands(invariants, &mut |command, invariants| {
             // Other commands name the message that arrives, so a line for its arrival would be redundant.
-            let show_arrivals =
-                matches!(command, Command::Deliver(Which::All) | Command::Stabilize);
+            let show_arrivals = matches!(command, Command::Deliver(Which::All) | Command::Stabilize);
             let mut result_lines = ResultLines::<P>::new(show_arrivals);
             let mut combined_watch = |happening: Happening<'_, P>| {
                 result_lines.add_event(&happening);
@@ -167,11 +162,7 @@ impl Script {
     }
 
     /// The non-generic part of a replay.
-    fn run_commands(
-        &self,
-        invariants: &[Invariant],
-        run_command: RunCommand<'_>,
-    ) -> Result<Transcript, ScriptError> {
+    fn run_commands(&self, invariants: &[Invariant], run_command: RunCommand<'_>) -> Result<Transcript, ScriptError> {
         let mut text = String::new();
         let mut violated = Vec::new();
         let invariants: Vec<Invariant> = self.checkable(invariants).collect();
@@ -180,8 +171,8 @@ impl Script {
             _ = writeln!(text, "{source}");
             let Some(command) = command else { continue };
 
-            let Executed { result_lines, violations, panic_message } = run_command(command, &invariants)
-                .map_err(|message| ScriptError { line: *number, what: message })?;
+            let Executed { result_lines, violations, panic_message } =
+                run_command(command, &invariants).map_err(|message| ScriptError { line: *number, what: message })?;
             text += &if panic_message.is_some() { panics::abridge(&result_lines) } else { result_lines };
 
             // Report each invariant only at its first violation.

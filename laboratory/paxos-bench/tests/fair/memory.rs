@@ -1,8 +1,6 @@
 //! Tests the limits that keep a run within the machine's memory.
 
-use paxos_bench::{
-    Backend, Effort, Experiment, Results, SECOND, changed_points, contender, contenders, scenario,
-};
+use paxos_bench::{Backend, Effort, Experiment, Results, SECOND, changed_points, contender, contenders, scenario};
 
 use crate::{PARTIAL_SCENARIO, run_first_point, scenario_points, set_options};
 

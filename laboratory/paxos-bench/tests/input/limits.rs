@@ -32,7 +32,8 @@ fn a_crash_with_the_largest_values_needs_an_explicit_length() {
         let crash = scenario("crash").unwrap();
         let cells = crash.cells_of(Effort::Quick, &[contender("multi").unwrap()]);
         let changes: Vec<_> = changes.iter().map(ToString::to_string).collect();
-        changed_points(&Backend::Simulator, (crash, cells), &changes, None, &|_| {}).is_err_and(|error| error.contains("only 1.5 GB\n"))
+        changed_points(&Backend::Simulator, (crash, cells), &changes, None, &|_| {})
+            .is_err_and(|error| error.contains("only 1.5 GB\n"))
     };
 
     assert!(exceeds_budget(&["value=256KiB"]));

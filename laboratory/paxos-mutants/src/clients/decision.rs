@@ -11,8 +11,9 @@ use paxos_process::NodeId;
 use paxos_sim::{Happening, World};
 
 use super::first_failing_seed;
-use crate::{RunFailure, 
-    Make, Mutant, Options, Scenario, Subject, Visitor, protocols::OnlyMutantProtocols, targeted_events, visit,
+use crate::{
+    Make, Mutant, Options, RunFailure, Scenario, Subject, Visitor, protocols::OnlyMutantProtocols, targeted_events,
+    visit,
 };
 
 /// Finds the first of `seeds` in which clients receive two different values, or in which a node panics. `scenario`

@@ -11,15 +11,19 @@ use paxos_quorums::Quorums;
 use paxos_sim::{Bounds, Choice, Happening, Random, Setting, World, timed};
 
 use super::first_failing_seed;
-use crate::{RunFailure, 
-    LogReplica, Mutant, ScriptRequest, WrongCas, WrongEpaxos, WrongLog, WrongRaft, WrongService,
+use crate::{
+    LogReplica, Mutant, RunFailure, ScriptRequest, WrongCas, WrongEpaxos, WrongLog, WrongRaft, WrongService,
     scenario::parse_request, targeted_events,
 };
 
 /// Finds the first of `seeds` in which a store's clients receive incorrect responses, or in which a node panics. `bug`
 /// selects the rule to break, either in the service or in the log that `protocol` implements. If the protocol has no
 /// log, the clients use registers.
-pub(crate) fn check_store_histories(protocol: &str, bug: Option<Mutant>, seeds: Range<u64>) -> Option<(u64, RunFailure)> {
+pub(crate) fn check_store_histories(
+    protocol: &str,
+    bug: Option<Mutant>,
+    seeds: Range<u64>,
+) -> Option<(u64, RunFailure)> {
     match protocol {
         "cas" => {
             // Some CASPaxos bugs appear only when a key is removed from all nodes, which the store's clients never

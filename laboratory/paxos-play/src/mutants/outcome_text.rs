@@ -127,8 +127,16 @@ mod tests {
     fn each_kind_of_random_run_failure_is_described() {
         for (failure, short_form, verb_phrase) in [
             (RunFailure::Violates(Invariant::Agreement), "Agreement", "violates Agreement"),
-            (RunFailure::Late { deadline: 49 }, "misses a 49 ms deadline", "doesn't make the expected progress within 49 ms"),
-            (RunFailure::NotLinearizable { calls: 5 }, "5 calls, not linearizable", "has a client history of 5 operations that is not linearizable"),
+            (
+                RunFailure::Late { deadline: 49 },
+                "misses a 49 ms deadline",
+                "doesn't make the expected progress within 49 ms",
+            ),
+            (
+                RunFailure::NotLinearizable { calls: 5 },
+                "5 calls, not linearizable",
+                "has a client history of 5 operations that is not linearizable",
+            ),
             (RunFailure::StatesDiffer, "the nodes' states differ", "leaves the nodes in different states"),
             (RunFailure::Panic("a and b".to_owned()), "panic: a and b", "makes a node panic: a and b"),
         ] {
@@ -141,7 +149,10 @@ mod tests {
     #[test]
     fn the_mutants_script_is_reported_apart_from_the_regular_scripts() {
         assert_eq!(
-            describe_scripts(&ScriptFailure::Violates(Invariant::Agreement, Some(67)), GoldenResults { replayed: 7, changed: 1 }),
+            describe_scripts(
+                &ScriptFailure::Violates(Invariant::Agreement, Some(67)),
+                GoldenResults { replayed: 7, changed: 1 }
+            ),
             "the mutant's script violates Agreement at line 67; 1 of the 7 regular test scripts catches it"
         );
         assert_eq!(

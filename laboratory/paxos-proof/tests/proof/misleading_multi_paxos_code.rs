@@ -82,13 +82,7 @@ fn interpreter_rules_for_multi_paxos_cannot_hide_code() {
             "fn set_sender(&mut self, sender: Option<&mut Slot>)",
             "`fn set_sender",
         ),
-        (
-            "learner",
-            TRANSFERS,
-            "impl Transfers {",
-            "impl Learner<u64> { } impl Transfers {",
-            "`impl Learner",
-        ),
+        ("learner", TRANSFERS, "impl Transfers {", "impl Learner<u64> { } impl Transfers {", "`impl Learner"),
         // The node wouldn't replay this record.
         ("learner", VOTES, "Record::Chosen(ballot, known)", "Record::Settled(known)", "`Record::Settled` as an effect"),
         // The `roles` proof wouldn't see this vote.
