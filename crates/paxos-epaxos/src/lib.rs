@@ -33,7 +33,8 @@
 //! - `command.rs` defines conflicts and dependencies. `command/keys.rs` holds the state and detects conflicts.
 //! - `message.rs` defines the messages and records, and `note.rs` the commands used in the examples.
 //! - `instance.rs` defines what a node stores about one command.
-//! - `replica.rs` dispatches each message to the rule that handles it. The rules are in `replica/`:
+//! - `replica.rs` dispatches each message to the rule that handles it. The rest is in `replica/`:
+//!   - `basics.rs` has the constructor and the accessors.
 //!   - `acceptor.rs` replies to requests, and `proposer.rs` implements the owner's fast and slow paths.
 //!   - `execution.rs` computes the execution order.
 //!   - `recovery.rs` completes a command whose owner has stopped, and `suspicion.rs` decides when to do so.
@@ -115,7 +116,7 @@ mod message;
 mod note;
 mod replica;
 
-// rustdoc lists methods in the order of their modules, and `replica` has the ones that users need.
+// This module comes after `replica` so that rustdoc lists its methods last.
 mod observed;
 
 pub use command::{Access, Cell, Command, Content, Deps, Highest, Keys, Numbers};
