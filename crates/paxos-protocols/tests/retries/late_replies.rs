@@ -31,16 +31,24 @@ fn a_proposer_decides_while_another_node_keeps_reading() {
 
 #[test]
 fn one_late_reply_has_only_a_short_effect() {
-    let mut cluster = Cluster::new(Setup::new(2, 0), Basic::create);
-    cluster.distant_node = Some((N3, 20 * MILLISECOND));
-    cluster.request(N1, &single::Request::Learn);
-    cluster.run_for(10 * MILLISECOND);
-    assert!(matches!(cluster.outputs.pop(), Some((_, N1, single::Output::NothingChosen { .. }))));
+    let intervals_after_a_read = |n3_delay| {
+        let mut cluster = Cluster::new(Setup::new(2, 0), Basic::create);
+        cluster.distant_node = Some((N3, n3_delay));
+        cluster.request(N1, &single::Request::Learn);
+        cluster.run_for(10 * MILLISECOND);
+        assert!(matches!(cluster.outputs.pop(), Some((_, N1, single::Output::NothingChosen { .. }))));
+        retry_intervals_in_an_outage(&mut cluster)
+    };
 
-    // n3's promise for the read is still in flight.
-    let intervals = retry_intervals_in_an_outage(&mut cluster);
+    // n3's promise for the read arrives after the next ballot has opened. In the control run, it never arrives. Both
+    // runs pick the same positions within the timer's range, so only a backoff can make an interval longer.
+    let intervals = intervals_after_a_read(20 * MILLISECOND);
+    let control = intervals_after_a_read(100 * SECOND);
+    let first_change = intervals.iter().zip(&control).position(|(interval, normal)| interval != normal);
+    let has_backed_off = first_change.is_some_and(|index| (1..3).contains(&index) && intervals[index] > control[index]);
+    assert!(has_backed_off, "{intervals:?} instead of {control:?}");
+
     let expected = with_tick_delay(Timeouts::default().retry);
-    assert!(intervals[..3].iter().any(|interval| interval > expected.end()), "no backoff: {intervals:?}");
     assert!(intervals[3..].iter().all(|interval| expected.contains(interval)), "{intervals:?}");
 }
 
