@@ -48,7 +48,7 @@ impl Program {
     ///
     /// If either command fails.
     pub fn load(&self, cluster_options: &str, load_options: &str) -> String {
-        let mut command = self.command(&format!("cluster --stop-with-stdin --json --data store {cluster_options}"));
+        let mut command = self.command(&format!("cluster --stop-with-stdin --json --cluster store {cluster_options}"));
         let mut cluster =
             command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("cannot start the cluster");
 

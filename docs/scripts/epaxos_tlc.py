@@ -196,7 +196,7 @@ class Run:
 
 def replay(paxos: str, script: Path, name: str, *options: str) -> Run:
     """Runs a script on our implementation. Exit code 1 only says that our own invariants are violated."""
-    done = subprocess.run([paxos, "trace", script, "--to", "run", *options], capture_output=True, text=True)
+    done = subprocess.run([paxos, "trace", script, "--format", "run", *options], capture_output=True, text=True)
     if done.returncode not in (0, 1) or not done.stdout:
         raise ValueError(f"cannot replay {name}: {done.stderr.strip()}")
     return Run(name, [json.loads(line) for line in done.stdout.splitlines()])

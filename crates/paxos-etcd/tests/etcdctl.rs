@@ -70,7 +70,7 @@ impl Cluster {
 
     /// Starts a node with extra options and waits until it is ready.
     fn start_node(&mut self, node: u8, options: &[String]) {
-        let client_option = format!("--clients={}", self.address(node));
+        let client_option = format!("--listen-clients={}", self.address(node));
         self.supervisor.start_with(NodeId(node), &[&[client_option], options].concat()).unwrap();
 
         loop {

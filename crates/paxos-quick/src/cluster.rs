@@ -45,7 +45,7 @@ pub(crate) struct Cluster {
     #[arg(long, value_enum, value_name = "PROTOCOL")]
     protocol: Option<Protocol>,
     /// Cluster directory. For a new cluster, it must be new or empty
-    #[arg(long = "cluster", alias = "data", default_value = STORE_DIRECTORY, value_name = "DIR", value_parser = cluster_directory())]
+    #[arg(long = "cluster", default_value = STORE_DIRECTORY, value_name = "DIR", value_parser = cluster_directory())]
     pub(crate) data: PathBuf,
     /// Port of the first node in a new cluster. The other nodes use the following ports [default: free ports]
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
@@ -64,7 +64,7 @@ pub(crate) struct Cluster {
     pub(crate) metrics: bool,
     /// Record each node's run in this directory, for `cargo paxos trace`. The files are named n1.run, n2.run, … and use
     /// the paxos-run/1 format. Use this option from the first time you start a new cluster
-    #[arg(long, value_name = "DIR", alias = "trace")]
+    #[arg(long, value_name = "DIR")]
     record: Option<PathBuf>,
     /// Print each event as one JSON object
     #[arg(long)]

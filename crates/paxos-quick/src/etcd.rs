@@ -29,7 +29,7 @@ pub(crate) struct Etcd {
     #[command(subcommand)]
     command: Option<Commands>,
     /// Cluster directory. For a new cluster, it must be new or empty
-    #[arg(long = "cluster", alias = "data", default_value = ETCD_DIRECTORY, value_name = "DIR", value_parser = cluster_directory())]
+    #[arg(long = "cluster", default_value = ETCD_DIRECTORY, value_name = "DIR", value_parser = cluster_directory())]
     data: PathBuf,
     /// Number of nodes in a new cluster [default: 3]
     #[arg(long, value_parser = clap::value_parser!(u8).range(1..=i64::from(MAX_NODES)))]

@@ -10,7 +10,7 @@ use std::{
 use clap::{Arg, ArgMatches, Command};
 
 /// The options that name a file to write. An option has the same meaning in every command.
-const OUTPUT_OPTIONS: [&str; 8] = ["history", "out", "record", "save", "script", "state-file", "trace", "update"];
+const OUTPUT_OPTIONS: [&str; 7] = ["history", "out", "record", "save", "state-file", "trace", "update"];
 
 /// Checks that no output file on the command line is also given for another argument.
 pub(crate) fn check(command: &Command, matches: &ArgMatches) -> Result<(), String> {

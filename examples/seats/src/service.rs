@@ -18,7 +18,7 @@ struct Flags {
     http: String,
     /// ID=HOST:PORT of each initial member and of this node
     peers: Vec<Member>,
-    #[arg(long = "name", alias = "cluster", value_name = "NAME", default_value = "paxos", help = "The cluster's name")]
+    #[arg(long = "name", value_name = "NAME", default_value = "paxos", help = "The cluster's name")]
     cluster: String,
     #[arg(long, value_name = "FILE", help = "The cluster key, which a node needs unless its address is loopback")]
     key: Option<PathBuf>,

@@ -32,7 +32,7 @@ struct Flags {
     #[arg(long = "set", value_name = "KEY=VALUE")]
     changes: Vec<String>,
     /// Fault schedule: a file that says what fails and when, in lines such as `500ms power-off-leader` and `2s restart`
-    #[arg(long, alias = "faults", value_name = "FILE")]
+    #[arg(long, value_name = "FILE")]
     schedule: Option<PathBuf>,
     /// Print the results as one JSON object, as `paxos bench compare` does
     #[arg(long)]
@@ -41,7 +41,7 @@ struct Flags {
     #[arg(long)]
     quick: bool,
     /// Number of runs per data point [default: as many as the scenario needs]
-    #[arg(long = "runs", alias = "seeds", value_name = "RUNS", value_parser = clap::value_parser!(u64).range(1..=10_000))]
+    #[arg(long = "runs", value_name = "RUNS", value_parser = clap::value_parser!(u64).range(1..=10_000))]
     seeds: Option<u64>,
     /// Also write a report with figures and CSV files to this directory
     #[arg(long, value_name = "DIR")]

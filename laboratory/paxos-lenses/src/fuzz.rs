@@ -170,7 +170,7 @@ mod tests {
     fn failing_input_is_saved_and_reproduces_the_failure() {
         let directory = tempfile::tempdir().unwrap();
         let crash_directory = directory.path().join("not there yet");
-        let arguments = ["fuzz", "--seconds", "600", "--seed", "5", "--crashes", crash_directory.to_str().unwrap()];
+        let arguments = ["fuzz", "--seconds", "600", "--seed", "5", "--out", crash_directory.to_str().unwrap()];
         let Command { fuzz: flags } = Command::parse_from(arguments);
 
         assert_eq!(fuzz_target(&flags, &FAILING_TARGET, &Arc::default()).unwrap(), 1);
@@ -198,7 +198,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("a file");
         fs::write(&file, "").unwrap();
-        let Command { fuzz: flags } = Command::parse_from(["fuzz", "--crashes", file.to_str().unwrap()]);
+        let Command { fuzz: flags } = Command::parse_from(["fuzz", "--out", file.to_str().unwrap()]);
 
         let crash = Crash { input: vec![b'a', 7], message: "there is a seven".to_owned() };
         let error = format!("{:#}", report_failure(&flags, &FAILING_TARGET, &crash).unwrap_err());

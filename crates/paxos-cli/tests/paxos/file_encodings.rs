@@ -46,7 +46,7 @@ fn sample_files(directory: &Path) -> Vec<SampleFile> {
         text_file(
             "fault schedule",
             FAULT_SCHEDULE,
-            "bench compare --protocols multi --scenario crash --quick --seeds 1 --json --faults FILE",
+            "bench compare --protocols multi --scenario crash --quick --runs 1 --json --schedule FILE",
         ),
         text_file(
             "configuration",

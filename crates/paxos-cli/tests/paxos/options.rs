@@ -113,7 +113,7 @@ fn help_can_be_requested_together_with_options() {
         "kv cas --expect=a -h",
         "trace -o a.svg -h",
         "trace -oa.svg -h",
-        "trace --output a.svg -h",
+        "trace --out a.svg -h",
         "demo -q -h",
         "lab --dir labs check --help",
         "sweep raft --seeds 0..1 --help",

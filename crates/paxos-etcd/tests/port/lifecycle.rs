@@ -160,7 +160,7 @@ fn a_node_that_cannot_connect_to_the_leader_reports_it_on_every_port() {
     node.process = spawn_node(
         node.directory.path(),
         "",
-        &format!("--id 1 --clients {client_address} --metrics {metrics_address}"),
+        &format!("--id 1 --listen-clients {client_address} --metrics {metrics_address}"),
     );
     node.wait_for_log("is ready");
 
@@ -189,7 +189,7 @@ fn a_node_that_cannot_recover_reports_the_cause_to_probes() {
     node.process.signal("KILL");
     node.process.wait();
     fs::remove_dir_all(node.directory.path().join("n1")).unwrap();
-    node.process = spawn_node(node.directory.path(), "", &format!("--id 1 --clients {}", node.client_address));
+    node.process = spawn_node(node.directory.path(), "", &format!("--id 1 --listen-clients {}", node.client_address));
 
     node.wait_for_log("assuming that this node has lost its data");
     node.wait_for_log("is ready");

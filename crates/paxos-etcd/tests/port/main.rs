@@ -54,7 +54,7 @@ impl Node {
         let peers: String = (1..=cluster_size).map(|id| format!("peers.{id} = '{}'\n", addresses[1 + id])).collect();
         fs::write(directory.path().join("cluster.toml"), format!("machine = 'etcd/1'\n{peers}")).unwrap();
 
-        let options = format!("--new-cluster --clients {client_address} --metrics {metrics_address} {options}");
+        let options = format!("--new-cluster --listen-clients {client_address} --metrics {metrics_address} {options}");
         let node = Self {
             process: spawn_first_node(directory.path(), setup, &options),
             client_address,
@@ -73,7 +73,7 @@ impl Node {
         let peers: String = (1..).zip(addresses).map(|(id, address)| format!("peers.{id} = '{address}'\n")).collect();
         fs::write(directory.path().join("cluster.toml"), format!("machine = 'etcd/1'\n{peers}")).unwrap();
 
-        let options = format!("--id {id} --new-cluster --clients {client_address} --metrics {metrics_address}");
+        let options = format!("--id {id} --new-cluster --listen-clients {client_address} --metrics {metrics_address}");
         let node =
             Self { process: spawn_node(directory.path(), "", &options), client_address, metrics_address, directory };
         node.wait_for_log("is ready");
@@ -112,7 +112,7 @@ impl Node {
     /// Starts node 1 again after it has stopped, with a fresh log file.
     fn start_again(&mut self) {
         fs::remove_file(self.directory.path().join("log")).unwrap();
-        self.process = spawn_first_node(self.directory.path(), "", &format!("--clients {}", self.client_address));
+        self.process = spawn_first_node(self.directory.path(), "", &format!("--listen-clients {}", self.client_address));
         self.wait_for_log("is ready");
     }
 
@@ -120,7 +120,7 @@ impl Node {
     fn start_peer(&self, options: &str) -> Guard {
         let address = reserve_address();
         let script = format!(
-            "exec \"$0\" node --config cluster.toml --id 2 --stop-with-stdin --clients {address} {options} >peer 2>&1"
+            "exec \"$0\" node --config cluster.toml --id 2 --stop-with-stdin --listen-clients {address} {options} >peer 2>&1"
         );
         let mut shell = Command::new("sh");
         shell.args(["-c", &script, PROGRAM]).current_dir(&self.directory).stdin(Stdio::piped());

@@ -279,7 +279,7 @@ impl Cluster {
         // A node that isn't an initial member has no client address yet, and must join the cluster.
         let client_options =
             client_address.map_or_else(|| format!("{} --join", self.free_address()), |address| address.to_string());
-        let options = format!("--peers {peers} --listen {listen} --clients {client_options} --checkpoint-past 1");
+        let options = format!("--peers {peers} --listen {listen} --listen-clients {client_options} --checkpoint-past 1");
         let options = format!("{options} --disk-faults slow:0.001,seed:{}", self.run.random_below(1 << 32));
 
         fs::write(self.supervisor.cluster.log(node), self.read_log(node) + START_MARKER).unwrap();

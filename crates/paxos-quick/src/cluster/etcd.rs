@@ -55,11 +55,11 @@ impl NodeSettings {
         if self.location.is_linked() { Ok(None) } else { find_or_build_program(self.is_optimised).map(Some) }
     }
 
-    /// Returns the command-line options for every node. Their names are also the keys in `options.toml`.
+    /// Returns the command-line options for every node. They are also saved in `options.toml`.
     pub(crate) fn node_options(&self) -> impl Iterator<Item = String> {
         // `Clients::Examples`, the ports from etcd's examples, needs no option.
         let has_custom_addresses = !matches!(self.client_addresses, Clients::Examples);
-        let clients_option = has_custom_addresses.then(|| format!("--clients={}", self.client_addresses));
+        let clients_option = has_custom_addresses.then(|| format!("--listen-clients={}", self.client_addresses));
         let history_option = self.keep_history.then(|| "--keep-history".into());
         clients_option.into_iter().chain(history_option).chain(self.options.clone())
     }

@@ -156,7 +156,7 @@ pub enum BenchCommand {
         #[arg(value_name = "FIGURE", value_parser = name_parser("figure"))]
         figure: String,
         /// Check that the figure is identical to this file instead of writing it
-        #[arg(long = "same-as", alias = "check", value_name = "FILE")]
+        #[arg(long = "same-as", value_name = "FILE")]
         check: Option<PathBuf>,
         /// Use fewer data points and fewer runs, as `run --quick` does
         #[arg(long)]
@@ -174,17 +174,17 @@ pub struct Place {
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
     /// Locations of the nodes, separated by commas. List a location twice to put two nodes there [default: all]
-    #[arg(long = "nodes-at", alias = "nodes", value_delimiter = ',', value_name = "NAMES")]
+    #[arg(long = "nodes-at", value_delimiter = ',', value_name = "NAMES")]
     pub nodes: Vec<String>,
     /// Locations of the clients, separated by commas. List a location twice to double its weight [default: all that
     /// have a round-trip time to every node]
-    #[arg(long = "clients-at", alias = "clients", value_delimiter = ',', value_name = "NAMES")]
+    #[arg(long = "clients-at", value_delimiter = ',', value_name = "NAMES")]
     pub clients: Vec<String>,
     /// Leader-based protocol to use
     #[arg(long, default_value = "multi", value_name = "PROTOCOL", value_parser = name_parser("protocol"))]
     pub protocol: String,
     /// File to write the SVG figure to [default: place.svg, unless it holds something other than an earlier figure]
-    #[arg(long = "out", alias = "figure", value_name = "FILE")]
+    #[arg(long = "out", value_name = "FILE")]
     pub figure: Option<PathBuf>,
     /// Draw the figure without its title and notes, for use in a paper
     #[arg(long)]
@@ -219,10 +219,10 @@ pub struct ScenarioOptions {
     #[arg(long)]
     pub quick: bool,
     /// Number of runs per data point, each with a different random seed [default: as many as the scenario needs]
-    #[arg(long = "runs", alias = "seeds", value_name = "RUNS", value_parser = clap::value_parser!(u64).range(1..=10_000))]
+    #[arg(long = "runs", value_name = "RUNS", value_parser = clap::value_parser!(u64).range(1..=10_000))]
     pub seeds: Option<u64>,
     /// Seed for the first run. Runs with new seeds are added to those already in the report
-    #[arg(long = "seed", alias = "first-seed", value_name = "SEED", default_value_t = 0, value_parser = clap::value_parser!(u64).range(..=1 << 32))]
+    #[arg(long = "seed", value_name = "SEED", default_value_t = 0, value_parser = clap::value_parser!(u64).range(..=1 << 32))]
     pub first_seed: u64,
     /// Where to run the protocols [default: sim, or processes for the `machine` scenario]
     #[arg(long, value_enum, value_name = "WHERE")]
@@ -238,7 +238,7 @@ pub struct ScenarioOptions {
     /// Fault schedule to apply at every data point. The file says what fails and when, in lines such as
     /// `500ms crash-leader`, `1s restart`, `1s power-off 2`, `1s cut 1 2`, `2s heal`, `2s slow 3 10`,
     /// `2s slow-disk 3 10`, `1s loss 1 2 5%`, `1s delay 1 2 20ms`
-    #[arg(long = "schedule", alias = "faults", value_name = "FILE")]
+    #[arg(long = "schedule", value_name = "FILE")]
     pub faults: Option<PathBuf>,
     /// Compare each data point with the earlier report in this directory, which must differ from the one for --out
     #[arg(long, value_name = "DIR")]

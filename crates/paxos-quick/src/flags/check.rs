@@ -132,7 +132,7 @@ impl Check {
 #[command(after_help = format!("{BASIC_EXAMPLES}{EXIT_CODES_HELP}"))]
 pub struct Basic {
     /// Number of nodes. Each node is an acceptor and a learner
-    #[arg(long = "nodes", alias = "acceptors", value_name = "NODES", default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=9))]
+    #[arg(long = "nodes", value_name = "NODES", default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=9))]
     pub acceptors: u8,
     /// Number of nodes that also act as proposers, each with its own value
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u8).range(1..=9))]
@@ -243,7 +243,7 @@ pub struct SearchOptions {
     #[arg(long = "invariant", value_name = "NAME", value_parser = parse_invariant)]
     pub invariants: Vec<Invariant>,
     /// Search only runs of at most this many steps
-    #[arg(long = "steps", alias = "depth", value_name = "STEPS")]
+    #[arg(long = "steps", value_name = "STEPS")]
     pub depth: Option<usize>,
     /// Stop after this many states
     #[arg(long, default_value_t = 100_000_000)]

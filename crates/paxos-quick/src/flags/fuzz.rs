@@ -43,7 +43,7 @@ pub struct Fuzz {
     #[arg(long, value_name = "FILE", requires = "target", conflicts_with_all = ["seconds", "seed"])]
     pub input: Option<PathBuf>,
     /// Directory in which to save failing inputs. Existing files are never overwritten
-    #[arg(long = "out", alias = "crashes", value_name = "DIR", default_value = ".")]
+    #[arg(long = "out", value_name = "DIR", default_value = ".")]
     pub crashes: PathBuf,
     /// List all targets
     #[arg(long, conflicts_with = "target")]

@@ -50,7 +50,7 @@ stopped; 4 the command could not finish.";
 #[command(after_help = MAELSTROM_HELP)]
 pub struct Maelstrom {
     /// Directory for the nodes' data. Each node uses a subdirectory named after it
-    #[arg(long = "data", alias = "dir", env = "PAXOS_MAELSTROM_DIR", value_name = "DIR")]
+    #[arg(long = "data", env = "PAXOS_MAELSTROM_DIR", value_name = "DIR")]
     #[arg(required_unless_present = "drive")]
     pub dir: Option<PathBuf>,
     /// Create this node's data. Use this option for the first start only. Without it, a node that finds no data refuses

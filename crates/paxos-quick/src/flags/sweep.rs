@@ -84,7 +84,7 @@ pub struct Sweep {
     #[arg(long, value_name = "FEATURES", value_parser = any_case::<Features>)]
     pub with: Option<Features>,
     /// Number of runs to simulate in parallel [default: one per core]
-    #[arg(long = "threads", alias = "jobs", value_name = "N", value_parser = clap::value_parser!(u8).range(1..))]
+    #[arg(long = "threads", value_name = "N", value_parser = clap::value_parser!(u8).range(1..))]
     pub jobs: Option<u8>,
     /// Split the seeds into N shards and run only shard I, counting from 0
     #[arg(long, value_name = "I/N", value_parser = parse_shard)]
@@ -112,7 +112,7 @@ pub struct Sweep {
     pub out: Option<PathBuf>,
     /// Save a failing run to this file as a script [default: PROTOCOL-SEED.script]. For the host, the file lists the
     /// operator's steps instead, and there is no default
-    #[arg(long = "save", alias = "script", value_name = "FILE")]
+    #[arg(long = "save", value_name = "FILE")]
     pub script: Option<PathBuf>,
     /// Print the results as one JSON object
     #[arg(long)]

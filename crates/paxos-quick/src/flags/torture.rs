@@ -59,18 +59,18 @@ pub struct Torture {
     /// n2.run, … in the paxos-run/1 format, plus trace.ndjson in the paxos-trace/1 format for Multi-Paxos. One minute
     /// with five nodes takes about 300 MB. This option disables data corruption and log compaction, because a recording
     /// doesn't show which data was lost or what a compacted log contains
-    #[arg(long = "record", alias = "trace", value_name = "DIR")]
+    #[arg(long = "record", value_name = "DIR")]
     pub trace: Option<PathBuf>, // the directory for the recordings
     /// With --record, stop the faults early and check the run once the recordings exceed this many MiB. Replaying them
     /// takes up to twice as much memory
-    #[arg(long = "max-record", alias = "trace-most", default_value_t = 512, value_name = "MIB", requires = "trace", value_parser = clap::value_parser!(u64).range(1..=1 << 20))]
+    #[arg(long = "max-record", default_value_t = 512, value_name = "MIB", requires = "trace", value_parser = clap::value_parser!(u64).range(1..=1 << 20))]
     pub trace_most: u64, // the recordings' size limit
     /// Keep the nodes' data and logs, the client history and the list of faults in this new or empty directory. Without
     /// this option, they are deleted if all checks pass
-    #[arg(long = "data", alias = "keep", value_name = "DIR")]
+    #[arg(long = "data", value_name = "DIR")]
     pub keep: Option<PathBuf>,
     /// Maximum memory that a node may use, in MiB
-    #[arg(long = "max-memory", alias = "memory", default_value_t = 512, value_name = "MIB")]
+    #[arg(long = "max-memory", default_value_t = 512, value_name = "MIB")]
     pub memory: u64,
     /// Print each fault as it happens
     #[arg(long, short, conflicts_with = "json")]

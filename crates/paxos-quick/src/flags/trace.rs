@@ -64,13 +64,13 @@ pub struct TraceCommand {
     #[arg(long)]
     pub correct: bool,
     /// Output format [default: the one for the output file's extension, or else text]
-    #[arg(long = "format", alias = "to", value_name = "FORMAT", value_enum)]
+    #[arg(long = "format", value_name = "FORMAT", value_enum)]
     pub to: Option<OutputFormat>,
     /// Output file [default: standard output]
-    #[arg(short, long = "out", alias = "output", value_name = "FILE")]
+    #[arg(short, long = "out", value_name = "FILE")]
     pub output: Option<PathBuf>,
     /// Replay only this many steps from the start of the run
-    #[arg(long = "steps", alias = "first", value_name = "STEPS", value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(long = "steps", value_name = "STEPS", value_parser = clap::value_parser!(u32).range(1..))]
     pub first: Option<u32>,
 }
 

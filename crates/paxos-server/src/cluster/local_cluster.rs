@@ -283,7 +283,9 @@ impl LocalCluster {
                 Some((name, value)) => (name, format!("{value:?}")),
                 None => (option.as_str(), "true".into()),
             };
-            _ = writeln!(text, "{} = {value}", name.trim_start_matches('-'));
+            // Only this option has a key that differs from its name.
+            let key = if name == "--listen-clients" { "clients" } else { name.trim_start_matches('-') };
+            _ = writeln!(text, "{key} = {value}");
         }
 
         let file = self.directory.join(OPTIONS_FILE);

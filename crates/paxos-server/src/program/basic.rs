@@ -48,9 +48,6 @@ pub(crate) struct BasicCommand {
     /// Single-decree protocol to run. It must be the same on every node
     #[arg(long, default_value = "basic", value_parser = one_of(single_decree_protocols()))]
     protocol: String,
-    /// Older spelling of --protocol fast
-    #[arg(long, hide = true, conflicts_with = "protocol")]
-    fast: bool,
     /// How long to wait for a decision before retrying, picked at random from this range. A node waits longer if its
     /// links or disks are slow
     #[arg(long, default_value = "150ms..300ms", value_name = "MIN..MAX", value_parser = args::milliseconds)]
@@ -81,8 +78,8 @@ fn adapt_for_single_decree(option: Arg) -> Arg {
 impl BasicCommand {
     /// Runs the node until it stops, and returns the exit code.
     pub(crate) fn run(self) -> anyhow::Result<ExitCode> {
-        let Self { mut common, new_cluster, protocol, fast, retry } = self;
-        let is_fast = fast || protocol == "fast";
+        let Self { mut common, new_cluster, protocol, retry } = self;
+        let is_fast = protocol == "fast";
         let (protocol, protocol_id) = if is_fast { ("fast", FAST_PROTOCOL_ID) } else { ("basic", BASIC_PROTOCOL_ID) };
         if is_fast {
             common.quorums.get_or_insert(Rule::Fast);

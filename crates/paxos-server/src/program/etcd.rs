@@ -64,7 +64,7 @@ pub enum Commands {
     /// and --name. If the command is interrupted, run it again.
     #[command(after_help = RESTORE_HELP)]
     // Rename `--port`, which everywhere else in `paxos etcd` means the client port.
-    #[command(mut_arg("port", |arg| arg.long("peer-port").alias("port")))]
+    #[command(mut_arg("port", |arg| arg.long("peer-port")))]
     Restore(Box<Restore>),
 }
 
@@ -129,7 +129,7 @@ Exit code: 0 restored; 2 invalid arguments, or a damaged file for a running clus
 pub struct Node {
     /// Serve clients at this address. With HOST:PORT+, node 2 uses the next port, and so on [default: port 2379 on
     /// 127.0.0.1; if the peers are on this machine, node 2 uses 22379, node 3 uses 32379, …]
-    #[arg(long = "listen-clients", alias = "clients", env = "PAXOS_CLIENTS", value_name = "ADDR")]
+    #[arg(long = "listen-clients", env = "PAXOS_CLIENTS", value_name = "ADDR")]
     clients: Option<UnresolvedClients>,
     /// Address or URL to advertise to clients, such as that of a proxy [default: the --listen-clients address, with
     /// 0.0.0.0 replaced by the host in --peers]

@@ -122,7 +122,7 @@ pub(crate) struct CommonFlags {
     #[arg(long, env = "PAXOS_QUORUMS", value_name = "RULE", value_parser = any_case::<Rule>)]
     pub(crate) quorums: Option<Rule>,
     /// Name of the cluster. Nodes and clients of other clusters are rejected [default: paxos]
-    #[arg(long = "name", alias = "cluster", env = "PAXOS_CLUSTER", value_name = "NAME")]
+    #[arg(long = "name", env = "PAXOS_CLUSTER", value_name = "NAME")]
     cluster: Option<String>,
     /// File containing the cluster key, which encrypts the traffic. Nodes and clients without this key are rejected. A
     /// node needs a key or TLS to listen on any address other than loopback. Only the file's owner and group may have
@@ -135,7 +135,7 @@ pub(crate) struct CommonFlags {
     allow_unauthenticated: bool,
     /// Append a recording of this node's run to this file, in the paxos-run/1 format, for `cargo paxos trace`. Use this
     /// option from the first time you start the node. The file grows without limit
-    #[arg(long, env = "PAXOS_RECORD", value_name = "FILE", alias = "trace")]
+    #[arg(long, env = "PAXOS_RECORD", value_name = "FILE")]
     record: Option<PathBuf>,
     /// Format of the log, and of the line that the node prints when it is ready [default: text] [env:
     /// PAXOS_LOG_FORMAT]

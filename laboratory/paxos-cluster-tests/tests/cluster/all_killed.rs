@@ -16,7 +16,7 @@ fn assert_survives_kill_and_restart(protocol: &str) {
     let config_path = cluster.directory().join("cluster.toml");
     let original_config = fs::read_to_string(&config_path).unwrap();
     assert_exit(
-        paxos("cluster --data").arg(cluster.directory()),
+        paxos("cluster --cluster").arg(cluster.directory()),
         EXIT_FAILURE,
         &["another program is already running the cluster"],
     );
@@ -57,7 +57,7 @@ fn assert_survives_kill_and_restart(protocol: &str) {
     let members_error =
         if has_leader { "members` while the cluster is running" } else { "doesn't support membership changes" };
     for (option, reason) in [("--protocol cas", protocol_error.as_str()), ("--nodes 5", members_error)] {
-        assert_exit(paxos(&format!("cluster {option} --data")).arg(cluster.directory()), EXIT_USAGE, &[reason]);
+        assert_exit(paxos(&format!("cluster {option} --cluster")).arg(cluster.directory()), EXIT_USAGE, &[reason]);
     }
 }
 

@@ -34,13 +34,13 @@ fn a_cluster_starts_on_a_new_volume_with_any_name() {
     let volume = temp_dir.path().join(name);
     fs::create_dir_all(volume.join("lost+found")).unwrap();
 
-    let supervisor = Guard::spawn(paxos("cluster --json --data").arg(&volume));
+    let supervisor = Guard::spawn(paxos("cluster --json --cluster").arg(&volume));
     let event: serde_json::Value = serde_json::from_str(&supervisor.line().expect("it starts")).unwrap();
     assert!(event["new"] == true && event["directory"].as_str().unwrap().ends_with("my caf\u{fffd}"), "{event}");
     while !supervisor.line().expect("the program continues").contains("ready") {}
 
     drop(supervisor);
-    let restarted_supervisor = Guard::spawn(paxos("cluster --data").arg(&volume));
+    let restarted_supervisor = Guard::spawn(paxos("cluster --cluster").arg(&volume));
     while !restarted_supervisor.line().expect("the program continues").contains("kv status --cluster '") {}
 }
 
@@ -48,7 +48,7 @@ fn a_cluster_starts_on_a_new_volume_with_any_name() {
 fn a_cluster_can_stop_when_its_stdin_is_closed() {
     let temp_dir = tempfile::tempdir().unwrap();
     let (stdin, stdin_writer) = std::io::pipe().unwrap();
-    let mut command = paxos("cluster --json --stop-with-stdin --data");
+    let mut command = paxos("cluster --json --stop-with-stdin --cluster");
     let mut supervisor = Guard::spawn(command.arg(temp_dir.path().join("cluster")).stdin(stdin));
     drop(command); // closes this process's copy of the pipe's read end
     while !supervisor.line().expect("the program continues").contains("ready") {}
@@ -68,7 +68,7 @@ fn a_node_reports_that_its_port_is_in_use_and_starts_once_it_is_free() {
     let config = fs::read_to_string(directory.join("cluster.toml")).unwrap();
     let address = config.lines().find_map(|line| line.strip_prefix("2 = ")).unwrap().trim_matches('"');
     let port_blocker = std::net::TcpListener::bind(address).unwrap();
-    let supervisor = Guard::spawn(paxos("cluster --data").arg(&directory));
+    let supervisor = Guard::spawn(paxos("cluster --cluster").arg(&directory));
 
     // Returns the next line that contains `text`, and how often n2 was reported dead up to that line.
     let read_until = |text: &str| {

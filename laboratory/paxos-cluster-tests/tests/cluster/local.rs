@@ -54,7 +54,7 @@ impl Local {
 
     /// Runs `paxos cluster` with `options`, and waits until three nodes are ready.
     fn start_supervisor(&mut self, options: &str) {
-        let mut command = paxos(&format!("cluster {options} --json --metrics --data"));
+        let mut command = paxos(&format!("cluster {options} --json --metrics --cluster"));
         let error_log = File::create(self.temp_dir.path().join("errors.log")).unwrap();
         command.arg(self.directory()).arg("--record").arg(self.path().join("runs"));
         self.supervisor = Some(Guard::spawn(command.stderr(error_log)));

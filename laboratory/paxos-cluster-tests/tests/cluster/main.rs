@@ -48,10 +48,10 @@ const PROGRAM: &str = env!("CARGO_BIN_EXE_paxos-with-tls");
 fn responses_are_readable_and_the_log_names_each_phase() {
     let cluster = Cluster::start_single_decree();
     let request = |subcommand: &str, node: usize, value: &str| {
-        succeeds(&mut paxos(&format!("{subcommand} {} --timeout 20s {value}", cluster.addresses[node - 1])))
+        succeeds(&mut paxos(&format!("{subcommand} {} --deadline 20s {value}", cluster.addresses[node - 1])))
     };
 
-    assert!(request("learn --from", 1, "").starts_with("Nothing is chosen yet"));
+    assert!(request("learn --to", 1, "").starts_with("Nothing is chosen yet"));
     assert_eq!(request("propose --to", 1, "blue"), "chosen: blue\nThat is the value you proposed.\n");
     assert!(request("propose --to", 2, "green").starts_with("chosen: blue\nThat is not the value you proposed."));
 
@@ -70,17 +70,17 @@ fn without_a_majority_the_outcome_is_unknown() {
     let [running_address, killed_address] = [0, 1].map(|index| &cluster.addresses[index]);
 
     let (code, stdout, stderr) =
-        run_with_retries(&mut paxos(&format!("propose --to {running_address} --timeout 2s blue")));
+        run_with_retries(&mut paxos(&format!("propose --to {running_address} --deadline 2s blue")));
     assert_eq!((code, stdout.as_str()), (EXIT_UNKNOWN, ""), "{stderr}");
     assert!(stderr.contains("n1 did not respond within") && stderr.contains("outcome is unknown"), "{stderr}");
     assert!(stderr.contains("help: if you run `learn` in a loop, pause between reads"), "{stderr}");
 
     assert_exit(
-        &mut paxos(&format!("propose --to {killed_address} --timeout 20s blue")),
+        &mut paxos(&format!("propose --to {killed_address} --deadline 20s blue")),
         EXIT_FAILURE,
         &["the request was not sent to"],
     );
-    let wrong_cluster_command = format!("propose --to {running_address} --timeout 20s --cluster elsewhere blue");
+    let wrong_cluster_command = format!("propose --to {running_address} --deadline 20s --name elsewhere blue");
     assert_exit(&mut paxos(&wrong_cluster_command), EXIT_FAILURE, &["cluster \"elsewhere\""]);
 }
 
@@ -160,7 +160,7 @@ fn invalid_arguments_exit_with_2_and_give_a_reason() {
         (&format!("{node_arguments} --retry 300..150"), "the shorter time first"),
         (&format!("{node_arguments} --json --log-format text"), "cannot be used with"),
         ("propose --to 127.0.0.1 blue", "--to"),
-        ("propose --to 127.0.0.1:1 --timeout 5 blue", "300ms or 5s"),
+        ("propose --to 127.0.0.1:1 --deadline 5 blue", "300ms or 5s"),
         ("learn", "--to"),
         (&format!("demo basic {}", "v ".repeat(17)), "1 to 16 values"),
         ("demo basic --delay 1m", "at most 2s"),

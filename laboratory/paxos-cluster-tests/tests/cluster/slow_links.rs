@@ -50,7 +50,7 @@ fn two_competing_proposers_decide_with_a_one_second_round_trip() {
         }
 
         let propose =
-            |address: &str, value| succeeds(&mut paxos(&format!("propose --to {address} --timeout 60s {value}")));
+            |address: &str, value| succeeds(&mut paxos(&format!("propose --to {address} --deadline 60s {value}")));
         let outputs = thread::scope(|scope| {
             let addresses = &cluster.addresses;
             let rival = scope.spawn(move || propose(&addresses[1], "green"));
@@ -69,7 +69,7 @@ fn a_single_decree_node_suggests_a_longer_retry_timeout() {
     }
 
     eventually("n1 logs what it has measured", || {
-        succeeds(&mut paxos(&format!("learn --from {} --timeout 60s", cluster.addresses[0])));
+        succeeds(&mut paxos(&format!("learn --to {} --deadline 60s", cluster.addresses[0])));
         ["round_trip_ms=", "use --retry"].iter().all(|word| cluster.log(1).contains(word))
     });
 }

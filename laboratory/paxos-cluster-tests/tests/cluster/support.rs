@@ -211,13 +211,13 @@ impl Cluster {
 
     /// Proposes `value` at a single-decree node, and returns the response as JSON.
     pub(crate) fn propose(&self, node: usize, value: &str) -> Value {
-        let mut propose = paxos(&format!("propose --json --timeout 20s --to {} {value}", self.addresses[node - 1]));
+        let mut propose = paxos(&format!("propose --json --deadline 20s --to {} {value}", self.addresses[node - 1]));
         serde_json::from_str(&succeeds_with_retries(&mut propose)).unwrap()
     }
 
     /// Asks a single-decree node which value has been chosen, and returns the response as JSON.
     pub(crate) fn learn(&self, node: usize) -> Value {
-        let mut learn = paxos(&format!("learn --json --timeout 20s --from {}", self.addresses[node - 1]));
+        let mut learn = paxos(&format!("learn --json --deadline 20s --to {}", self.addresses[node - 1]));
         serde_json::from_str(&succeeds_with_retries(&mut learn)).unwrap()
     }
 }

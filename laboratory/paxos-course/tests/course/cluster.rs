@@ -33,7 +33,7 @@ fn the_solutions_pass_and_incorrect_rules_fail() {
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: /proc")]
 fn no_node_outlives_the_command() {
     let temp_dir = tempfile::tempdir().expect("a folder");
-    let mut command = paxos("lab cluster --solutions --patience 600");
+    let mut command = paxos("lab cluster --solutions --deadline 600s");
     command.current_dir(&temp_dir).env("CARGO", install_fake_cargo(temp_dir.path())).env("RULES", "endless");
 
     // The command handles SIGINT and exits with code 4. After SIGKILL, it has no exit code.

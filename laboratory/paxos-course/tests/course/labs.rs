@@ -146,9 +146,9 @@ fn check_cluster_with_real_build(dir: &Path) {
     }
 
     let run_lab = |arguments, exit_code| assert_exit(&mut student_command(dir, arguments), exit_code, &[]);
-    run_lab("lab cluster --solutions --patience 120", 0);
+    run_lab("lab cluster --solutions --deadline 120s", 0);
     run_lab("lab next once", 0);
-    assert!(run_lab("lab cluster --solutions --patience 120", 1).contains("was executed more than once"));
+    assert!(run_lab("lab cluster --solutions --deadline 120s", 1).contains("was executed more than once"));
 }
 
 /// Checks that the page opens with a run in which the starter code itself, rather than a mutant, violates agreement.

@@ -160,7 +160,7 @@ impl Site {
         let protocol = self.setup.protocol;
         let peers = peers.join(",");
         let key = self.key_option();
-        format!("paxos node --id {id} --data n{id} --cluster {CLUSTER_NAME} --protocol {protocol}{key} --peers {peers}")
+        format!("paxos node --id {id} --data n{id} --name {CLUSTER_NAME} --protocol {protocol}{key} --peers {peers}")
     }
 
     /// Returns the full command line that runs `arguments`, such as `members remove 3`, against this cluster.
