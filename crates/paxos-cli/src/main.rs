@@ -18,5 +18,5 @@ fn main() -> ExitCode {
     let etcd = paxos_quick::EtcdLocation::Linked(paxos_etcd::run);
     #[cfg(not(feature = "etcd"))]
     let etcd = paxos_quick::EtcdLocation::SeparateProgram;
-    paxos_quick::run_with_labs_and_etcd(&paxos_lenses::LABORATORY, paxos_course::run, etcd)
+    paxos_quick::run(&paxos_quick::Laboratory { lab: paxos_course::run, etcd, ..paxos_lenses::LABORATORY })
 }

@@ -3,7 +3,7 @@
 //! The service replicates the store, and keeps a [`Clerk`] next to it on each node. The clerk is the unreplicated part
 //! of the state: the leader's lease timers, and the writes that this node's clients are waiting for.
 
-use alloc::{collections::BTreeMap, vec::Vec};
+use alloc::{collections::BTreeMap, string::String, vec::Vec};
 use core::ops::Range;
 
 use paxos_kv::{Actions, Failure, Fold, Found, Operation, Outcome, Query, Reply, State, Timer};
@@ -77,9 +77,9 @@ impl State for Store {
     }
 
     /// Reads a store from the `unread` range of a snapshot, and consumes the whole range.
-    fn restore(_: u64, snapshot: &Bytes, unread: &mut Range<usize>) -> Option<Self> {
+    fn restore(_: u64, snapshot: &Bytes, unread: &mut Range<usize>) -> Result<Self, Option<String>> {
         let saved_range = core::mem::replace(unread, unread.end..unread.end);
-        Self::from_snapshot(&snapshot.as_slice()[saved_range])
+        Self::from_snapshot(&snapshot.as_slice()[saved_range]).ok_or(None)
     }
 
     /// Keeps only the current version of each key, because a restore doesn't use the others. The waiting halves of

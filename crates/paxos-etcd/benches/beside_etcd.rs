@@ -121,7 +121,9 @@ fn benchmark_program(program: &Path, is_etcd: bool, sync_delay_ms: Option<u16>) 
             )
         } else {
             let subcommand = node_subcommand(program);
-            format!("{subcommand} --new-cluster --id {id} --peers {members} --data n{id} --key key --listen-clients {client}")
+            format!(
+                "{subcommand} --new-cluster --id {id} --peers {members} --data n{id} --key key --listen-clients {client}"
+            )
         };
 
         let mut node = command_with_sync_delay(program.canonicalize().as_deref().unwrap_or(program), sync_delay_ms);

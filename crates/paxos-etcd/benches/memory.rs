@@ -116,8 +116,9 @@ fn start_node(program: &Path, directory: &Path, addresses: &[SocketAddr], index:
     let subcommand = node_subcommand(program);
     let id = index + 1;
     let client_address = addresses[index];
-    let arguments =
-        format!("{subcommand} --id {id} --peers {peers} --data n{id} --key key --listen-clients {client_address} {flags}");
+    let arguments = format!(
+        "{subcommand} --id {id} --peers {peers} --data n{id} --key key --listen-clients {client_address} {flags}"
+    );
 
     let mut node = Command::new(program);
     node.args(arguments.split_whitespace()).current_dir(directory).stdout(Stdio::null()).stderr(Stdio::null());

@@ -139,7 +139,7 @@ async fn respond(monitor: &Monitor, method: &str, target: &str) -> (StatusCode, 
 /// must not be full. With either, its state must not have diverged. In any case, the node must report its store's state
 /// in time.
 async fn unhealthy_reason(monitor: &Monitor, needs_quorum: bool, fail_on_alarm: bool) -> Option<String> {
-    if (needs_quorum || fail_on_alarm) && monitor.shared.port.is_suspended() {
+    if (needs_quorum || fail_on_alarm) && monitor.shared.running.is_suspended() {
         return Some(format!("the node {}", Obstacle::Diverged));
     }
 
@@ -153,7 +153,7 @@ async fn unhealthy_reason(monitor: &Monitor, needs_quorum: bool, fail_on_alarm: 
     }
 
     let has_alarm = |member: &Member| member.store().has_alarm() || is_full(member.store().size());
-    match timeout(health::CHECK_TIMEOUT, monitor.shared.port.look(has_alarm)).await {
+    match timeout(health::CHECK_TIMEOUT, monitor.shared.running.look(has_alarm)).await {
         Ok(Some(has_alarm)) => (has_alarm && fail_on_alarm).then(|| "ALARM NOSPACE".into()),
         _ => Some(format!("RANGE ERROR:{}", Error::TimedOut)),
     }

@@ -256,7 +256,7 @@ impl Call {
     /// Fails if the node's state has diverged and this call depends on it. As in [`NodeHandle::check_ready`], a client
     /// that needs a leader gets the error that makes it switch to another node.
     fn check_not_suspended(&self) -> Result<(), Status> {
-        if !self.node.shared.port.is_suspended() || routes::is_served_while_suspended(self.uri.path()) {
+        if !self.node.shared.running.is_suspended() || routes::is_served_while_suspended(self.uri.path()) {
             return Ok(());
         }
 

@@ -27,7 +27,7 @@ pub(crate) async fn probe(node: &NodeHandle) -> Result<(), Status> {
         node.catch_up().await?;
         // An operator may stop the next node as soon as this check passes, so it must not pass while an obstacle keeps
         // this node from voting.
-        while node.shared.port.obstacle().is_some() {
+        while node.shared.running.obstacle().is_some() {
             sleep(POLL_INTERVAL).await;
         }
         Ok(())

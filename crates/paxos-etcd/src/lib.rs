@@ -68,7 +68,7 @@ pub fn run(command: Commands) -> anyhow::Result<ExitCode> {
             // A container may have no init process, which leaves this program to reap orphaned child processes.
             ending::collect_orphans();
             allocator::set_purge_delay(allocator::STARTUP_PURGE_DELAY_MS);
-            node.run_with(
+            node.run(
                 |id, quorums, options, keeps_history, progress_interval| -> Member {
                     let replica =
                         Replica::new(id, quorums, options.log).thrifty(options.thrifty).leased(options.leases);

@@ -60,7 +60,7 @@ impl Monitor {
         // The callback is synchronous, so it renders the metrics in a task and waits for the result. If that takes too
         // long, it adds no metrics.
         let weak_monitor = Arc::downgrade(&monitor);
-        monitor.shared.port.add_metrics(move || {
+        monitor.shared.running.add_metrics(move || {
             let weak_monitor = weak_monitor.clone();
             let (sender, receiver) = mpsc::channel();
             runtime.spawn(async move { sender.send(weak_monitor.upgrade()?.render().await).ok() });
@@ -88,7 +88,7 @@ impl Monitor {
     /// Renders all metrics in the Prometheus text format. The store's metrics are left out if the node doesn't report
     /// them in time, for example because its disk is hanging.
     pub(crate) async fn render(&self) -> String {
-        let member_metrics = timeout(PROCESS_TIMEOUT, self.shared.port.look(read_member_metrics))
+        let member_metrics = timeout(PROCESS_TIMEOUT, self.shared.running.look(read_member_metrics))
             .await
             .ok()
             .flatten()
@@ -99,7 +99,7 @@ impl Monitor {
         let closed_connections = self.closed_connections.load(Relaxed);
         let renewals = self.lease_renewals.load(Relaxed);
         let failed_writes = self.failed_writes.load(Relaxed);
-        let leader_changes = self.shared.port.leader_changes();
+        let leader_changes = self.shared.running.leader_changes();
         let server_metrics = [
             (
                 COUNTER,
@@ -124,7 +124,7 @@ impl Monitor {
             (GAUGE, "paxos_etcd_call_bytes", "Memory used by open calls and unsent responses.", call_bytes),
         ];
 
-        let expiry_metric = self.shared.port.tls.as_ref().and_then(HttpTls::expiry).map(|timestamp| {
+        let expiry_metric = self.shared.running.tls.as_ref().and_then(HttpTls::expiry).map(|timestamp| {
             (
                 GAUGE,
                 "paxos_etcd_certificate_expiry_timestamp_seconds",
@@ -132,7 +132,7 @@ impl Monitor {
                 timestamp,
             )
         });
-        let renewal_metric = self.shared.port.tls.as_ref().map(|tls| {
+        let renewal_metric = self.shared.running.tls.as_ref().map(|tls| {
             let help = "Whether the node has rejected changed TLS files for clients and is still using the old ones.";
             (GAUGE, "paxos_etcd_certificate_renewal_refused", help, tls.has_refused_renewal().into())
         });
@@ -178,7 +178,7 @@ impl Monitor {
             let _ = writeln!(rejections_text, r#"paxos_etcd_refusals_total{{limit="{limit}"}} {total}"#);
         }
 
-        text + &rejections_text + &render_sync_histogram(&self.shared.port.counts()) + &started_text + &handled_text
+        text + &rejections_text + &render_sync_histogram(&self.shared.running.counts()) + &started_text + &handled_text
     }
 }
 

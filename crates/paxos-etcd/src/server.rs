@@ -15,7 +15,7 @@ use std::{
 
 use h2::Reason;
 use paxos_node::HttpTls;
-use paxos_server::etcd::{Port, Running, Stop};
+use paxos_server::etcd::{Running, Stop};
 use socket2::{SockRef, TcpKeepalive};
 use tokio::{
     io::AsyncReadExt as _,
@@ -73,7 +73,7 @@ struct LogWindow {
 
 /// Opens the client port and starts the server's threads and background tasks. The server stops when the returned value
 /// is dropped.
-pub(crate) fn start(running: Running, port: Port) -> anyhow::Result<Box<dyn Any>> {
+pub(crate) fn start(running: Running) -> anyhow::Result<Box<dyn Any>> {
     let id = running.id;
     let address = running.listen;
     let connections = limits::raise_connection_limit();
@@ -94,7 +94,7 @@ pub(crate) fn start(running: Running, port: Port) -> anyhow::Result<Box<dyn Any>
     let mut handle = ServerHandle { stop_signal, threads: Vec::new() };
 
     let mut tls = None;
-    if let Some(tls_files) = port.tls.clone() {
+    if let Some(tls_files) = running.tls.clone() {
         let tls_runtime = Builder::new_current_thread().enable_time().build()?;
         let mut stopped = stopped.clone();
         tls_runtime.spawn(tls_files.clone().watch(id));
@@ -103,10 +103,10 @@ pub(crate) fn start(running: Running, port: Port) -> anyhow::Result<Box<dyn Any>
         handle.threads.push(thread::Builder::new().name(format!("{id} tls")).spawn(run_until_stopped)?);
     }
 
-    let shared = Arc::new(SharedState::new(running, port));
+    let shared = Arc::new(SharedState::new(running));
     clock::start(&shared)?;
     runtime.spawn(members::publish_and_promote(NodeHandle::waiting_for_leader(&shared)));
-    if let Some(retention) = shared.port.retention() {
+    if let Some(retention) = shared.running.retention() {
         runtime.spawn(compactor::run(NodeHandle::waiting_for_leader(&shared), retention));
     }
 
@@ -115,7 +115,7 @@ pub(crate) fn start(running: Running, port: Port) -> anyhow::Result<Box<dyn Any>
         "listening for etcd clients, with a limit of {connections} connections"
     );
 
-    let stop_request = shared.port.before_stop();
+    let stop_request = shared.running.before_stop();
     let monitor = Monitor::new(Arc::clone(&shared), runtime.handle().clone());
     runtime.spawn(stages::monitor_free_space(Arc::clone(&shared)));
     runtime.spawn(stages::open_port(shared));

@@ -8,10 +8,7 @@ use std::{
 
 use paxos_coordination::TICK;
 use paxos_kv::Fold;
-use paxos_server::{
-    etcd::{Port, Running},
-    readiness::Obstacle,
-};
+use paxos_server::{etcd::Running, readiness::Obstacle};
 use tokio::sync::{Mutex, Notify, Semaphore, watch};
 
 use crate::{candidates::Candidates, rejections::Rejections, status::Cause};
@@ -34,10 +31,8 @@ pub(crate) enum Stage {
 
 /// The node, and the counters, locks and signals that coordinate its calls.
 pub(crate) struct SharedState {
-    /// The handle to the running node, through which requests are sent.
+    /// The handle to the running node, through which requests are sent and its state is read.
     pub(crate) running: Running,
-    /// The client port's settings, and read access to the node's state.
-    pub(crate) port: Port,
     /// A hash of the cluster's name, for the response headers.
     pub(crate) cluster_id: u64,
     /// The lower half of the next watch stream's ID. It is separate from the request counter, which would soon wrap
@@ -70,13 +65,12 @@ pub(crate) struct SharedState {
 }
 
 impl SharedState {
-    pub(crate) fn new(running: Running, port: Port) -> Self {
+    pub(crate) fn new(running: Running) -> Self {
         let cluster_id = Fold::new().bytes(running.cluster.as_bytes()).finish();
         let first_request_id = RandomState::new().hash_one(running.id);
 
         Self {
             running,
-            port,
             cluster_id,
             next_stream_id: AtomicU32::new(1),
             next_request_id: AtomicU64::new(first_request_id),
@@ -98,17 +92,17 @@ impl SharedState {
     /// Returns the *obstacle* that keeps the node from being ready, such as a missing leader, as `/ready` would report
     /// it. An obstacle only counts once it has lasted for at least a second, and for longer than an election takes.
     pub(crate) fn obstacle(&self) -> Option<Obstacle> {
-        let grace_period = Duration::from_secs(1).max(2 * self.port.election_timeout());
-        if TICK * self.unready_ticks.load(Relaxed) < grace_period { None } else { self.port.obstacle() }
+        let grace_period = Duration::from_secs(1).max(2 * self.running.election_timeout());
+        if TICK * self.unready_ticks.load(Relaxed) < grace_period { None } else { self.running.obstacle() }
     }
 
     /// Updates the node's readiness and returns its [`obstacle`](Self::obstacle). Call this once per tick.
     pub(crate) fn tick(&self) -> Option<Obstacle> {
-        if self.port.is_suspended() {
+        if self.running.is_suspended() {
             self.suspended_signal.notify_waiters();
         }
 
-        let has_obstacle = self.port.obstacle().is_some();
+        let has_obstacle = self.running.obstacle().is_some();
         let ticks = if has_obstacle { self.unready_ticks.load(Relaxed).saturating_add(1) } else { 0 };
         self.unready_ticks.store(ticks, Relaxed);
 

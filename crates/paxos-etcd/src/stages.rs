@@ -43,7 +43,7 @@ pub(crate) async fn open_port(shared: Arc<SharedState>) {
             let is_leaderless = match shared.tick() {
                 Some(Obstacle::NoLeader | Obstacle::NoQuorum(_) | Obstacle::Unconnected(_)) => true,
                 // Another obstacle, such as a recovery, can hide the fact that there is no leader.
-                Some(_) => shared.port.look(|member: &Member| member.lacks_leader()).await == Some(true),
+                Some(_) => shared.running.look(|member: &Member| member.lacks_leader()).await == Some(true),
                 None => false,
             };
             if is_leaderless {
@@ -109,7 +109,7 @@ pub(crate) async fn monitor_free_space(shared: Arc<SharedState>) {
     let mut was_full = false;
     loop {
         sleep(SIZE_CHECK_INTERVAL).await;
-        let Some(size) = shared.port.look(|member: &Member| member.store().size()).await else { continue };
+        let Some(size) = shared.running.look(|member: &Member| member.store().size()).await else { continue };
 
         match (was_full, is_full(size)) {
             (false, true) => {

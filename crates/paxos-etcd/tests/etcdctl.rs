@@ -42,7 +42,7 @@ impl Cluster {
         let protocol = Protocol::Multi;
         let path = directory.path().join("cluster");
         let port = Some(reserve_addresses(3)[0].port());
-        let cluster = LocalCluster::create_for(Some(MACHINE), &path, protocol, protocol.quorums(), 3, port).unwrap();
+        let cluster = LocalCluster::create(Some(MACHINE), &path, protocol, protocol.quorums(), 3, port).unwrap();
         Self::launch(cluster, directory)
     }
 

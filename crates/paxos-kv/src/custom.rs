@@ -233,15 +233,7 @@ impl<M: StateMachine, P: NodePart<M>> State for Custom<M, P> {
         saving.write(out, target_len)
     }
 
-    fn restore(key_count: u64, snapshot: &Bytes, unread: &mut Range<usize>) -> Option<Self> {
-        Self::restore_or_explain(key_count, snapshot, unread).ok()
-    }
-
-    fn restore_or_explain(
-        _key_count: u64,
-        snapshot: &Bytes,
-        unread: &mut Range<usize>,
-    ) -> Result<Self, Option<String>> {
+    fn restore(_key_count: u64, snapshot: &Bytes, unread: &mut Range<usize>) -> Result<Self, Option<String>> {
         let mut reader = Reader::new(&snapshot.as_slice()[unread.clone()]);
         let history_hash = reader.u64().ok_or(None)?;
         let has_version = reader.clone().u64() == Some(VERSION_MARKER);

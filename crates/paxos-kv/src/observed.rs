@@ -52,7 +52,8 @@ impl<R: Log + Observed<Decree = Entry<Batch>>, S: State> Observed for Service<R,
             | Request::Transfer(_)
             | Request::Snapshot
             | Request::Suspend
-            | Request::Resume => None,
+            | Request::Resume
+            | Request::Survey(_) => None,
         }
     }
 

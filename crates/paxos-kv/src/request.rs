@@ -5,7 +5,7 @@ use alloc::{boxed::Box, string::String};
 use core::fmt;
 
 use paxos_members::{Members, Objection, Report};
-use paxos_messages::{Ballot, Slot, multi::Entry, multi::Refusal};
+use paxos_messages::{Ballot, Bytes, Slot, multi::Entry, multi::Refusal};
 use paxos_process::NodeId;
 
 use crate::{Batch, Command, Failure, Found, Inspection, Outcome, Query, Status};
@@ -120,6 +120,9 @@ pub enum Request {
     Suspend,
     /// Ends the effect of [`Suspend`](Self::Suspend).
     Resume,
+    /// Passes on an encoded `Survey`, a report on the program versions that the members run. There is no response. A
+    /// store without a log ignores this request.
+    Survey(Bytes),
 }
 
 /// A response or notification from the service to the application running on the same node.
@@ -162,13 +165,6 @@ impl Request {
     #[must_use]
     pub const fn client(token: u64, ask: Ask) -> Self {
         Self::Client { token, ask }
-    }
-
-    /// Wraps an encoded `Survey`, a report on the program versions that the members run, in a request. The
-    /// survey travels as a stale read with a token that no client uses.
-    #[cfg(feature = "custom")]
-    pub(crate) const fn survey(query: paxos_messages::Bytes) -> Self {
-        Self::client(INTERNAL_TOKEN, Ask::ReadStale(Query::Custom { query }))
     }
 }
 

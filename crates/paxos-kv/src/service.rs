@@ -37,8 +37,8 @@ use paxos_process::{
 
 use self::{shrinking::ShrinkTracker, tuning::UnhashedTuning};
 use crate::{
-    Actions, AfterSlot, Ask, Batch, Command, Failure, Machine, Operation, Options, Output, Query, Reply, Request,
-    SessionId, State, Store,
+    Actions, AfterSlot, Ask, Batch, Command, Failure, Machine, Operation, Options, Output, Reply, Request, SessionId,
+    State, Store,
     queue::Queue,
     reads::PendingReads,
     request::INTERNAL_TOKEN,
@@ -208,8 +208,6 @@ impl<R: Log, S: State> Service<R, S> {
                 let validity = S::check(&Operation::Read(query.borrowed()));
                 self.admit(validity, |service| service.reads.push(token, query))
             }
-            // A survey arrives disguised as a stale read: see `Request::survey`.
-            Ask::ReadStale(Query::Custom { query }) if token == INTERNAL_TOKEN => return self.on_survey(query),
             Ask::ReadStale(query) => {
                 let is_confirmed = false;
                 return self.serve_read(token, &query, is_confirmed, out);
@@ -351,6 +349,13 @@ impl<R: Log, S: State> Process for Service<R, S> {
             }
             Event::Request(Request::Client { token, ask }) => {
                 self.on_client_request(token, ask, out);
+                match self.next_replica_request() {
+                    Some(request) => Event::Request(request),
+                    None => return,
+                }
+            }
+            Event::Request(Request::Survey(survey)) => {
+                self.on_survey(survey);
                 match self.next_replica_request() {
                     Some(request) => Event::Request(request),
                     None => return,

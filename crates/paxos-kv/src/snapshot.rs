@@ -162,7 +162,7 @@ impl<S: State> Machine<S> {
         let sessions = decode_sessions(&mut reader, command_count).ok_or(RestoreError::Sessions)?;
         let key_count = reader.u64().ok_or(RestoreError::Entries)?;
         let mut unread = body.len() - reader.remaining()..body.len();
-        let state = S::restore_or_explain(key_count, snapshot, &mut unread).map_err(|message| {
+        let state = S::restore(key_count, snapshot, &mut unread).map_err(|message| {
             *explanation = message;
             RestoreError::Entries
         })?;

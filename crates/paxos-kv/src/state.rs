@@ -81,17 +81,12 @@ pub trait State: Value + Default + Send + Sync + 'static {
     fn write(saving: &mut Self::Saving, out: &mut Vec<u8>, target_len: usize) -> bool;
 
     /// Restores a state with `key_count` keys from the `unread` range of `snapshot`, and advances the range past the
-    /// bytes that it consumed. Returns `None` if the bytes are invalid.
-    fn restore(key_count: u64, snapshot: &Bytes, unread: &mut Range<usize>) -> Option<Self>;
-
-    /// Like [`restore`](Self::restore), but can explain a failure.
+    /// bytes that it consumed.
     ///
     /// # Errors
     ///
     /// If the bytes are invalid. The error may hold a message that gives the cause and what to do about it.
-    fn restore_or_explain(key_count: u64, snapshot: &Bytes, unread: &mut Range<usize>) -> Result<Self, Option<String>> {
-        Self::restore(key_count, snapshot, unread).ok_or(None)
-    }
+    fn restore(key_count: u64, snapshot: &Bytes, unread: &mut Range<usize>) -> Result<Self, Option<String>>;
 
     /// Discards any deleted or overwritten values that the state keeps. The result is only saved in a backup.
     #[must_use]

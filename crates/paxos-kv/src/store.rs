@@ -1,6 +1,6 @@
 //! The key-value store's state: a sorted map of keys to values, and its snapshot encoding.
 
-use alloc::vec::Vec;
+use alloc::{string::String, vec::Vec};
 use core::{mem, ops::Range};
 
 use paxos_messages::{Bytes, multi};
@@ -186,22 +186,22 @@ impl State for Store {
 
     /// Reads the entries, which must be within the length limits and in ascending order. The restored values share the
     /// snapshot's memory.
-    fn restore(key_count: u64, snapshot: &Bytes, unread: &mut Range<usize>) -> Option<Self> {
+    fn restore(key_count: u64, snapshot: &Bytes, unread: &mut Range<usize>) -> Result<Self, Option<String>> {
         let mut reader = Reader::new(&snapshot.as_slice()[unread.clone()]);
         let mut store = Self::new();
         let mut previous_key = None;
 
         for _ in 0..key_count {
-            let (key, value) = read_entry(snapshot, unread.end, &mut reader)?;
+            let (key, value) = read_entry(snapshot, unread.end, &mut reader).ok_or(None)?;
             if key.len() > MAX_KEY || value.len() > MAX_VALUE || previous_key.is_some_and(|previous| key <= previous) {
-                return None;
+                return Err(None);
             }
             store.put(key, value);
             previous_key = Some(key);
         }
 
         unread.start = unread.end - reader.remaining();
-        Some(store)
+        Ok(store)
     }
 
     /// Replaces each value that the snapshot also contains with a slice of the snapshot.

@@ -2,7 +2,7 @@
 //! yields the same request.
 //!
 //! ```text
-//! campaign                          also `snapshot` and `transfer n2`
+//! campaign                          also `snapshot`, `survey BYTES` and `transfer n2`
 //! 7 open 99                         `7` is the token of a client request
 //! 7 status                          also `inspect`, `recovery` and `transfer n2`
 //! 7 members 1: n1 n2 n4, window 64  a membership change; `7 members` queries the membership
@@ -31,6 +31,7 @@ impl fmt::Display for Request {
             Self::Snapshot => return f.write_str("snapshot"),
             Self::Suspend => return f.write_str("suspend"),
             Self::Resume => return f.write_str("resume"),
+            Self::Survey(survey) => return write!(f, "survey {}", escape(survey)),
             Self::Transfer(node) => return write!(f, "transfer {node}"),
             Self::Client { token, ask } => (token, ask),
         };
@@ -78,6 +79,7 @@ impl FromStr for Request {
             ["snapshot"] => Self::Snapshot,
             ["suspend"] => Self::Suspend,
             ["resume"] => Self::Resume,
+            ["survey", word] => Self::Survey(unescape(word).ok_or_else(invalid_request_error)?),
             ["transfer", id] => Self::Transfer(parse_node(id).ok_or_else(invalid_request_error)?),
             [token, ref rest @ ..] => {
                 let ask = parse_client_request(rest).ok_or_else(invalid_request_error)?;
@@ -245,6 +247,7 @@ mod tests {
         assert_round_trips(&Request::Snapshot);
         assert_round_trips(&Request::Suspend);
         assert_round_trips(&Request::Resume);
+        assert_round_trips(&Request::Survey(b"\x01 n1".as_slice().into()));
         assert_round_trips(&Request::Transfer(NodeId(2)));
     }
 

@@ -57,23 +57,13 @@ impl<T: Value + Copy> Clock<T> {
     }
 
     /// Sets or cancels a timer. Setting a running timer restarts it, and cancelling a timer that isn't running has no
-    /// effect.
+    /// effect. The timer is extended if the nodes that it waits for are slow. `awaited_senders` returns whose messages
+    /// a timer waits for, as [`Process::awaited`](paxos_process::Process::awaited) does.
     ///
     /// # Panics
     ///
     /// If the timer's range of durations is empty.
-    pub fn apply(&mut self, operation: TimerOp<T>, now: Instant) {
-        self.apply_awaiting(operation, |_| None, now);
-    }
-
-    /// Like [`apply`](Self::apply), but extends the timer if the nodes that it waits for are slow. `awaited_senders`
-    /// returns whose messages a timer waits for, as [`Process::awaited`](paxos_process::Process::awaited) does.
-    pub fn apply_awaiting(
-        &mut self,
-        operation: TimerOp<T>,
-        awaited_senders: impl Fn(T) -> Option<Awaited>,
-        now: Instant,
-    ) {
+    pub fn apply(&mut self, operation: TimerOp<T>, awaited_senders: impl Fn(T) -> Option<Awaited>, now: Instant) {
         match operation {
             TimerOp::Set(timer) => {
                 let range = self.extend_for_silence(awaited_senders(timer), (self.durations)(timer), now);
@@ -85,9 +75,9 @@ impl<T: Value + Copy> Clock<T> {
         }
     }
 
-    /// Like [`apply_awaiting`](Self::apply_awaiting), but also extends the timer according to the rules in [`Pace`].
+    /// Like [`apply`](Self::apply), but also extends the timer according to the rules in [`Pace`].
     pub(crate) fn apply_with_pacing(&mut self, operation: TimerOp<T>, process: &impl Process<Timer = T>, now: Instant) {
-        let TimerOp::Set(timer) = operation else { return self.apply(operation, now) };
+        let TimerOp::Set(timer) = operation else { return self.apply(operation, |_| None, now) };
 
         let configured_range = (self.durations)(timer);
         let mut range = self.extend_for_silence(process.awaited(timer), configured_range.clone(), now);
@@ -158,16 +148,6 @@ impl<T: Value + Copy> Clock<T> {
         overdue.sort_by_key(|(_, deadline)| **deadline);
         overdue.into_iter().map(|(timer, _)| *timer)
     }
-
-    /// Removes and returns the timer with the earliest deadline, if it has expired by `now`.
-    pub fn pop_due(&mut self, now: Instant) -> Option<T> {
-        let (&timer, &deadline) = self.deadlines.iter().min_by_key(|(_, deadline)| **deadline)?;
-        if deadline > now {
-            return None;
-        }
-        self.deadlines.remove(&timer);
-        Some(timer)
-    }
 }
 
 #[cfg(test)]
@@ -186,18 +166,20 @@ mod tests {
         Clock::new(seed, Box::new(durations))
     }
 
+    fn overdue(clock: &Clock<char>, now: Instant) -> String {
+        clock.overdue_timers(now).collect()
+    }
+
     #[test]
-    fn timers_fire_once_in_deadline_order() {
+    fn timers_expire_in_deadline_order() {
         let mut clock = test_clock(0);
         let start = Instant::now();
-        clock.apply(TimerOp::Set('b'), start);
-        clock.apply(TimerOp::Set('a'), start);
+        clock.apply(TimerOp::Set('b'), |_| None, start);
+        clock.apply(TimerOp::Set('a'), |_| None, start);
 
         assert_eq!(clock.next_deadline(), Some(start + 10 * MS));
-        assert_eq!(clock.pop_due(start + 9 * MS), None);
-        assert_eq!(clock.pop_due(start + 30 * MS), Some('a'));
-        assert_eq!(clock.pop_due(start + 30 * MS), Some('b'));
-        assert_eq!((clock.pop_due(start + 30 * MS), clock.next_deadline()), (None, None));
+        assert_eq!(overdue(&clock, start + 9 * MS), "");
+        assert_eq!(overdue(&clock, start + 30 * MS), "ab");
     }
 
     #[test]
@@ -205,13 +187,14 @@ mod tests {
         let mut clock = test_clock(0);
         let start = Instant::now();
 
-        clock.apply(TimerOp::Set('a'), start);
-        clock.apply(TimerOp::Set('a'), start + 5 * MS);
-        assert_eq!(clock.pop_due(start + 14 * MS), None, "restarted");
+        clock.apply(TimerOp::Set('a'), |_| None, start);
+        clock.apply(TimerOp::Set('a'), |_| None, start + 5 * MS);
+        assert_eq!(overdue(&clock, start + 14 * MS), "", "restarted");
 
-        clock.apply(TimerOp::Cancel('a'), start + 14 * MS);
-        clock.apply(TimerOp::Cancel('b'), start + 14 * MS);
-        assert_eq!((clock.pop_due(start + 99 * MS), clock.next_deadline()), (None, None));
+        clock.apply(TimerOp::Cancel('a'), |_| None, start + 14 * MS);
+        clock.apply(TimerOp::Cancel('b'), |_| None, start + 14 * MS);
+        assert_eq!(overdue(&clock, start + 99 * MS), "");
+        assert_eq!(clock.next_deadline(), None);
     }
 
     #[test]
@@ -220,7 +203,7 @@ mod tests {
         let start = Instant::now();
         let awaited_senders = |timer| (timer == 'a').then_some(Awaited::Node(NodeId(1)));
         for (timer, elapsed_ms) in [('a', 0), ('b', 0), ('a', 9), ('b', 9)] {
-            clock.apply_awaiting(TimerOp::Set(timer), awaited_senders, start + elapsed_ms * MS);
+            clock.apply(TimerOp::Set(timer), awaited_senders, start + elapsed_ms * MS);
         }
 
         // Timer `a` was restarted after 9 ms of silence from n1, so it now runs for three times as long as that gap
@@ -239,11 +222,11 @@ mod tests {
         let start = Instant::now();
         let awaited_senders = |_| Some(Awaited::Others);
 
-        clock.apply_awaiting(TimerOp::Set('a'), awaited_senders, start);
+        clock.apply(TimerOp::Set('a'), awaited_senders, start);
         for elapsed_ms in [1, 9] {
             clock.hear(awaited_senders, start + elapsed_ms * MS);
         }
-        clock.apply_awaiting(TimerOp::Set('a'), awaited_senders, start + 10 * MS);
+        clock.apply(TimerOp::Set('a'), awaited_senders, start + 10 * MS);
 
         // The timer runs for 24 ms, which is three times the gap between the replies.
         assert_eq!(clock.next_deadline(), Some(start + 34 * MS));
@@ -255,7 +238,7 @@ mod tests {
         let sample_durations = |seed| {
             let mut clock = test_clock(seed);
             let sample = |_| {
-                clock.apply(TimerOp::Set('c'), start);
+                clock.apply(TimerOp::Set('c'), |_| None, start);
                 clock.next_deadline().unwrap() - start
             };
             (0..50).map(sample).collect::<Vec<_>>()

@@ -240,8 +240,7 @@ pub use link::{Fingerprint, HttpTls, Roster};
 pub use local::Local;
 pub use metrics::MetricsServer;
 pub use node::{Config, Handle, Node, NodeError, Peers};
-pub use paxos_process::QUIET;
-pub use paxos_wal::{WalError, create_directory, dangling_link, private_file, sync_directory};
+pub use paxos_wal::WalError;
 pub use ports::free_addresses;
 #[doc(hidden)]
 pub use security::PortSecurity;

@@ -110,33 +110,17 @@ fn write_header(text: &mut String, name: &str, help: &str) {
 pub struct MetricsServer(Server);
 
 impl MetricsServer {
-    /// Starts a server at `address` that responds to `GET /metrics` with the text that `write_metrics` appends. Use
+    /// Starts a server that responds to `GET /metrics` with the text that `write_metrics` appends. Use
     /// [`Counts::write_text`] for the node's counters, and add any of your own. A query string, as in
-    /// `/metrics?name=value`, is ignored. `GET /ready` always returns status 200.
+    /// `/metrics?name=value`, is ignored.
     ///
-    /// # Errors
-    ///
-    /// Fails if `address` cannot be bound or the thread cannot be spawned.
-    pub fn start(address: SocketAddr, write_metrics: impl Fn(&mut String) + Send + 'static) -> io::Result<Self> {
-        Self::serve(TcpListener::bind(address)?, write_metrics)
-    }
-
-    /// Like [`start`](Self::start), but uses a listener that you have already bound.
+    /// `GET /ready` returns status 200 if `check_ready` returns `Ok`. Otherwise it returns status 503, with the reason
+    /// why the node isn't ready as its body.
     ///
     /// # Errors
     ///
     /// Fails if the listener's address cannot be read or the thread cannot be spawned.
-    pub fn serve(listener: TcpListener, write_metrics: impl Fn(&mut String) + Send + 'static) -> io::Result<Self> {
-        Self::serve_ready(listener, write_metrics, || Ok(()))
-    }
-
-    /// Like [`serve`](Self::serve), but with a readiness check. `GET /ready` returns status 200 if `check_ready`
-    /// returns `Ok`. Otherwise it returns status 503, with the reason why the node isn't ready as its body.
-    ///
-    /// # Errors
-    ///
-    /// Fails in the same cases as [`serve`](Self::serve).
-    pub fn serve_ready(
+    pub fn start(
         listener: TcpListener,
         write_metrics: impl Fn(&mut String) + Send + 'static,
         check_ready: impl Fn() -> Result<(), String> + Send + 'static,
@@ -211,7 +195,7 @@ mod tests {
         let readiness = Arc::clone(&is_ready);
         let check_ready = move || if readiness.load(Relaxed) { Ok(()) } else { Err("no leader".into()) };
         let listener = TcpListener::bind(("127.0.0.1", 0)).unwrap();
-        let server = MetricsServer::serve_ready(listener, |text| text.push_str("kv_keys 7\n"), check_ready).unwrap();
+        let server = MetricsServer::start(listener, |text| text.push_str("kv_keys 7\n"), check_ready).unwrap();
         let check = |request: &str, status: &str, body: &str| {
             let response = send_request(&server.0, &format!("{request} HTTP/1.1\r\nHost: localhost\r\n\r\n"));
             assert!(response.starts_with(&format!("HTTP/1.1 {status} ")), "{request}: {response}");

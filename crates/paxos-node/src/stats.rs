@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use paxos_process::{Delay, NodeId, NodeSet, Pace, Syncs};
+use paxos_process::{Delay, NodeId, Pace};
 
 use crate::Disk;
 
@@ -126,13 +126,6 @@ impl Stats {
     #[must_use]
     pub fn delay(&self) -> Delay {
         self.pace().slowest()
-    }
-
-    /// Returns the connected peers whose last syncs took less than half of [`Syncs::LONG`], the duration at which a
-    /// disk counts as falling behind.
-    #[must_use]
-    pub fn peers_with_working_disks(&self) -> NodeSet {
-        self.pace().syncing_within(Syncs::LONG / 2)
     }
 
     /// Returns the [`Delay::last_sync`] that `peer` has reported, if it is connected.

@@ -96,12 +96,6 @@ impl Pace {
         self.expected_sync
     }
 
-    /// The connected peers whose last syncs took less than `limit`.
-    #[must_use]
-    pub fn syncing_within(&self, limit: Duration) -> NodeSet {
-        self.peers.iter().filter(|(_, delay)| delay.last_sync < limit).map(|(peer, _)| *peer).collect()
-    }
-
     /// Records that a timer fired while it was waiting for `wait`. A failed ballot increases the backoff, and any other
     /// timeout decreases it.
     pub fn fired(&mut self, wait: Wait) {

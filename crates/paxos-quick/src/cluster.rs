@@ -10,7 +10,7 @@ use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Rule;
 use paxos_server::{
     Key, Protocol, Tls,
-    cluster::{Cause, Events, LocalCluster, MAX_NODES, NodeEvent, Restarter, Supervisor, must_stay_down},
+    cluster::{Cause, Events, LocalCluster, MAX_NODES, NodeEvent, Restarter, Supervisor},
     lines::on_stdout,
     tls::NodeFlags,
     tools::command_line::{STORE_DIRECTORY, any_case, cluster_directory, needs_leader, protocols},
@@ -128,7 +128,7 @@ impl Cluster {
         let mut cluster = match existing {
             Some(cluster) => cluster,
             None => {
-                LocalCluster::create_for(self.machine_name(), &self.data, protocol, quorum_rule, node_count, self.port)?
+                LocalCluster::create(self.machine_name(), &self.data, protocol, quorum_rule, node_count, self.port)?
             }
         };
         cluster.find_later_members()?; // `cluster.toml` may have missed a membership change
@@ -320,9 +320,7 @@ impl Cluster {
                 self.print_event("stopped on purpose", json!({ "node": node.to_string() }), &text);
             }
             // The node can't be restarted. A protocol without a recovery rule gets its own advice, in the next arm.
-            NodeEvent::MustStayDown { node, why: reason }
-                if cluster.cause(*node) != Cause::NoRecovery || !must_stay_down(reason) =>
-            {
+            NodeEvent::MustStayDown { node, why: reason } if !cluster.lacks_recovery_rule(*node) => {
                 let text = format!("{node} has stopped and won't be restarted: {reason}");
                 self.print_event("stays away", json!({ "node": node.to_string(), "why": reason }), &text);
             }

@@ -116,15 +116,21 @@ pub struct Laboratory {
     /// Replays a script that involves a mutant (a protocol with one deliberate bug), a store or a single node's disk.
     /// The second argument is the script's text.
     pub replay: fn(&replay::Run, &str) -> anyhow::Result<ExitCode>,
+    /// Runs the `lab` command, the exercises for students.
+    pub lab: fn(&flags::lab::Lab) -> anyhow::Result<ExitCode>,
+    /// Where to find the nodes that the `etcd` command runs.
+    pub etcd: EtcdLocation,
 }
 
 impl Laboratory {
-    /// Entry points that all return an error, for a program that doesn't include the laboratory.
+    /// The entry points for a program that includes none of these commands. All the functions return an error.
     pub const NONE: Self = Self {
         title: "The laboratory",
         run_command: |_| command_not_included(),
         play: |_| command_not_included(),
         replay: |_, _| command_not_included(),
+        lab: |_| command_not_included(),
+        etcd: EtcdLocation::SeparateProgram,
     };
 }
 
@@ -135,18 +141,6 @@ fn command_not_included() -> anyhow::Result<ExitCode> {
 /// Parses this process's command line and runs the command. `--help` explains the exit codes.
 #[must_use]
 pub fn run(laboratory: &Laboratory) -> ExitCode {
-    run_with_labs(laboratory, |_| command_not_included())
-}
-
-/// Like [`run`], but for a program that includes the labs. `run_lab` implements `paxos lab`.
-#[must_use]
-pub fn run_with_labs(laboratory: &Laboratory, run_lab: LabRunner) -> ExitCode {
-    run_with_labs_and_etcd(laboratory, run_lab, EtcdLocation::SeparateProgram)
-}
-
-/// Like [`run_with_labs`], but for a program that may also include the nodes that the `etcd` command runs.
-#[must_use]
-pub fn run_with_labs_and_etcd(laboratory: &Laboratory, run_lab: LabRunner, etcd: EtcdLocation) -> ExitCode {
     ending::not_with_the_terminal(); // respects `nohup`, and must run before any thread starts
 
     let parse_args = |mut definition| parse(&mut definition, env::args_os().collect());
@@ -160,7 +154,7 @@ pub fn run_with_labs_and_etcd(laboratory: &Laboratory, run_lab: LabRunner, etcd:
     // `refuse` prints the error, or the help that the user requested, and exits.
     let matches = matches.unwrap_or_else(|error| logging::refuse(&error));
     let command = Command::from_arg_matches(&matches).unwrap_or_else(|error| logging::refuse(&error));
-    exit_code(execute(command, laboratory, run_lab, etcd))
+    exit_code(execute(command, laboratory))
 }
 
 /// Parses a command line using `program`, the definition that [`command`] returns. The first element of `args` is the
@@ -182,23 +176,15 @@ pub fn parse(program: &mut clap::Command, mut args: Vec<OsString>) -> Result<cla
     Ok(matches)
 }
 
-/// A function that implements `paxos lab`.
-pub type LabRunner = fn(&flags::lab::Lab) -> anyhow::Result<ExitCode>;
-
 /// Dispatches a parsed command to its implementation.
-fn execute(
-    command: Command,
-    laboratory: &Laboratory,
-    run_lab: LabRunner,
-    etcd: EtcdLocation,
-) -> anyhow::Result<ExitCode> {
+fn execute(command: Command, laboratory: &Laboratory) -> anyhow::Result<ExitCode> {
     match command {
         Command::Intro(IntroCommand::Demo(command)) => command.run(),
         Command::Intro(IntroCommand::Play(flags)) => {
             flags.check().map_err(invalid)?;
             (laboratory.play)(&flags)
         }
-        Command::Intro(IntroCommand::Lab(flags)) => run_lab(&flags),
+        Command::Intro(IntroCommand::Lab(flags)) => (laboratory.lab)(&flags),
         Command::Intro(IntroCommand::Run(command)) => command.run(laboratory),
         Command::Store(StoreCommand::Cluster(command)) => command.run(),
         Command::Store(StoreCommand::Node(command)) => {
@@ -210,14 +196,14 @@ fn execute(
         // Only `paxos-etcd` can read a backup or a log of the coordination service. It gets all arguments except the
         // first, which is this program's name.
         Command::Store(StoreCommand::Backup(command)) if command.needs_etcd() => {
-            etcd.run(Commands::Backup(command.into()), 1)
+            laboratory.etcd.run(Commands::Backup(command.into()), 1)
         }
         Command::Store(StoreCommand::Backup(command)) => command.run(backup::open),
         Command::Store(StoreCommand::Restore(command)) if command.needs_etcd() => {
-            etcd.run(Commands::Restore(command.into()), 1)
+            laboratory.etcd.run(Commands::Restore(command.into()), 1)
         }
         Command::Store(StoreCommand::Restore(command)) => command.run(backup::open),
-        Command::Store(StoreCommand::Etcd(command)) => command.run(etcd),
+        Command::Store(StoreCommand::Etcd(command)) => command.run(laboratory.etcd),
         Command::Store(StoreCommand::Propose(command)) => command.run(),
         Command::Store(StoreCommand::Learn(command)) => command.run(),
         Command::Store(StoreCommand::Judge(command)) => command.run(),

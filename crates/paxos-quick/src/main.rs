@@ -3,10 +3,10 @@
 
 use std::process::ExitCode;
 
-use paxos_quick::{Laboratory, LaboratoryCommand, flags::lab::LabCommand, launcher};
+use paxos_quick::{EtcdLocation, Laboratory, LaboratoryCommand, flags::lab::LabCommand, launcher};
 
 fn main() -> ExitCode {
-    let laboratory = Laboratory {
+    paxos_quick::run(&Laboratory {
         title: "The laboratory (built when you first use it, which can take 15 minutes)",
         // Each command goes to a small program that contains it, if there is one, and otherwise to the full binary.
         run_command: |command| match command {
@@ -19,11 +19,10 @@ fn main() -> ExitCode {
         },
         play: |_| launcher::run(&launcher::PLAY),
         replay: launcher::replay,
-    };
-
-    // The closure handles `paxos lab`, the exercises for students.
-    paxos_quick::run_with_labs(&laboratory, |flags| match flags.task {
-        Some(LabCommand::Grade(_)) => launcher::run(&launcher::LABS_WITH_SANDBOX),
-        _ => launcher::run(&launcher::LABS),
+        lab: |flags| match flags.task {
+            Some(LabCommand::Grade(_)) => launcher::run(&launcher::LABS_WITH_SANDBOX),
+            _ => launcher::run(&launcher::LABS),
+        },
+        etcd: EtcdLocation::SeparateProgram,
     })
 }

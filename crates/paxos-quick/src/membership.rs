@@ -11,6 +11,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use paxos_host::readiness::tolerated;
 use paxos_kv::{client::Config, members::Configuration};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Rule;
@@ -18,7 +19,6 @@ pub(crate) use paxos_server::tools::target::names;
 use paxos_server::{
     inspect::{Inspected, inspect_members, inspect_others, resolved, strays},
     overview::Overview,
-    readiness::tolerated,
 };
 use serde_json::{Value, json};
 

@@ -348,7 +348,12 @@ impl Process for Egalitarian {
             }
             // There is no leader, and every checkpoint is already a snapshot.
             Event::Request(
-                Request::Campaign | Request::Transfer(_) | Request::Snapshot | Request::Suspend | Request::Resume,
+                Request::Campaign
+                | Request::Transfer(_)
+                | Request::Snapshot
+                | Request::Suspend
+                | Request::Resume
+                | Request::Survey(_),
             ) => {}
             Event::Start => self.step_replica(Event::Start, out),
             Event::Receive { from, message } => self.step_replica(Event::Receive { from, message }, out),

@@ -161,7 +161,12 @@ impl Process for Registers {
             }
             // There is no leader and no log.
             Event::Request(
-                Request::Campaign | Request::Transfer(_) | Request::Snapshot | Request::Suspend | Request::Resume,
+                Request::Campaign
+                | Request::Transfer(_)
+                | Request::Snapshot
+                | Request::Suspend
+                | Request::Resume
+                | Request::Survey(_),
             ) => {}
             Event::Start => self.step_replica(Event::Start, out),
             Event::Receive { from, message } => {

@@ -81,29 +81,29 @@ pub use embedded::{
     float::Float,
     replicated::{Commands, Error, Executed, FollowError, Replicated},
 };
-#[doc(hidden)]
-pub use operator::survey;
-pub use operator::{inspect, overview, readiness, states, versions};
+pub use operator::readiness;
 use options::identity::protocol_id;
 pub use options::{
     args,
     config::{Config, Start},
     identity::identity,
     node_error::NodeError,
-    tls,
 };
+pub use os::lines;
 use os::logging::LogFormat;
-pub use os::{ending, lines, logging};
-/// Former names of the request and response types.
-#[doc(hidden)]
-pub use paxos_kv::{Ask as Asked, Reply as Replied};
-pub use paxos_kv::{Inspection, PeerConnection as Connection};
-pub use paxos_node::found;
-#[doc(hidden)]
-pub use program::tools;
+pub use paxos_kv::{Inspection, PeerConnection};
+pub use program::decree::Decree;
 use program::{basic, flags::Flags};
-pub use program::{decree::Decree, etcd};
 use start::host::Host;
+
+// These modules are public only because this project's command-line programs are in other crates.
+#[doc(hidden)]
+pub use self::{
+    operator::{inspect, overview, states, survey, versions},
+    options::tls,
+    os::{ending, logging},
+    program::{etcd, tools},
+};
 
 /// Whether the node code was compiled with optimisation, either for size or at level 2 or higher. Measurements come
 /// with a warning if it wasn't.

@@ -35,16 +35,18 @@ impl Results {
 
     /// Returns the options that change what is measured, leaving out those that select protocols and seeds.
     pub(crate) fn options_without_selectors(&self) -> String {
-        let selectors = ["--protocols", "--runs", "--seed"];
+        // Reports from version 0.3.0 use the last two.
+        let selectors = ["--protocols", "--runs", "--seed", "--seeds", "--first-seed"];
         let options = split(&self.options).filter(|option| !selectors.contains(&name_of(option)));
-        options.map(with_quoted_file).collect()
+        options.map(format_saved_option).collect()
     }
 }
 
-/// Formats a saved `option` for a shell, preceded by a space. Releases up to 0.12.2 didn't quote a schedule's name.
-fn with_quoted_file(option: &str) -> String {
+/// Formats a saved `option` for a shell, preceded by a space. Releases up to 0.12.2 didn't quote a schedule's name,
+/// and version 0.3.0 called its option `--faults`.
+fn format_saved_option(option: &str) -> String {
     match option.split_once(' ') {
-        Some((name @ ("--schedule" | "--faults"), file)) if !file.starts_with(['\'', '"']) => format_option(name, file),
+        Some(("--schedule" | "--faults", file)) if !file.starts_with(['\'', '"']) => format_option("--schedule", file),
         _ => format!(" {option}"),
     }
 }

@@ -5,5 +5,5 @@ use std::process::ExitCode;
 use paxos_quick::Laboratory;
 
 fn main() -> ExitCode {
-    paxos_quick::run_with_labs(&Laboratory::NONE, paxos_course::run)
+    paxos_quick::run(&Laboratory { lab: paxos_course::run, ..Laboratory::NONE })
 }

@@ -44,6 +44,7 @@ pub const LABORATORY: Laboratory = Laboratory {
     run_command: run,
     play: paxos_play::run,
     replay: paxos_play::scripts::replay,
+    ..Laboratory::NONE
 };
 
 /// The laboratory with only the `check` command.

@@ -51,7 +51,7 @@ pub(crate) fn run(flags: &Torture) -> anyhow::Result<ExitCode> {
     }
 
     let Combination { protocol, quorums, .. } = combination;
-    let mut cluster = LocalCluster::create(directory.path(), protocol, quorums, flags.nodes, None)?;
+    let mut cluster = LocalCluster::create(None, directory.path(), protocol, quorums, flags.nodes, None)?;
     if let Some(record_directory) = &flags.trace {
         fs::create_dir_all(record_directory)
             .with_context(|| format!("cannot create {}", record_directory.display()))?;

@@ -262,7 +262,7 @@ impl<const BUG: u8> State for WrongStore<BUG> {
         Store::write(saving, out, end)
     }
 
-    fn restore(keys: u64, snapshot: &Bytes, unread: &mut Range<usize>) -> Option<Self> {
+    fn restore(keys: u64, snapshot: &Bytes, unread: &mut Range<usize>) -> Result<Self, Option<String>> {
         Store::restore(keys, snapshot, unread).map(Self)
     }
 

@@ -14,5 +14,6 @@ fn main() -> ExitCode {
         },
         play: paxos_play::run,
         replay: paxos_play::scripts::replay,
+        ..Laboratory::NONE
     })
 }

@@ -232,7 +232,7 @@ impl Run {
         })?;
 
         self.nemesis.sample_all_memory();
-        let killed_nodes = self.nemesis.supervisor.stop();
+        let killed_nodes = self.nemesis.supervisor.stop().killed;
         let violations =
             killed_nodes.into_iter().map(|node| format!("{node} did not stop when asked to and had to be killed"));
         self.nemesis.observations.violations.extend(violations);

@@ -91,7 +91,7 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     // paxos-fuzz sends generated input to code that reads external data.
     (Both, "paxos-fuzz", ANYTHING),
     // A node contains every protocol, the driver, and the code that records a run.
-    (Both, "paxos-server", "process messages quorums multi raft catalogue codec host kv node run text workload"),
+    (Both, "paxos-server", "process messages quorums multi raft catalogue codec host kv node run text wal workload"),
     (Both, "paxos-quick", ANYTHING),
     // paxos-etcd is compiled on first use, so it needs few crates besides the gRPC server.
     (Both, "paxos-etcd", "process multi kv node server coordination"),

@@ -28,7 +28,7 @@ enum Freshness {
 pub(super) async fn check(node: &NodeHandle) -> Result<(), Status> {
     let id = node.shared.running.id;
     let reason = match try_catch_up(node).await {
-        _ if node.shared.port.is_suspended() => format!(
+        _ if node.shared.running.is_suspended() => format!(
             "the state of {id} has diverged, and no quorum shares it. Use another endpoint, or save the data of {id}, \
              which may be wrong, with `{} backup FILE --node {}`",
             program_of(Some(MACHINE)),

@@ -69,7 +69,7 @@ impl NodeHandle {
     /// Returns a copy of the store. This is cheap, because the copy shares its memory with the original. Fails if the
     /// node is busy or has stopped.
     pub(crate) async fn copy_store(&self) -> Result<Store, Status> {
-        let store = self.shared.port.look(|member: &Member| member.store().clone()).await;
+        let store = self.shared.running.look(|member: &Member| member.store().clone()).await;
         let is_stopping = self.shared.stage() > Stage::Serving;
         store.ok_or_else(|| if is_stopping { Cause::Stopped.into() } else { error_status(Error::TooManyRequests) })
     }

@@ -112,7 +112,8 @@ impl Node {
     /// Starts node 1 again after it has stopped, with a fresh log file.
     fn start_again(&mut self) {
         fs::remove_file(self.directory.path().join("log")).unwrap();
-        self.process = spawn_first_node(self.directory.path(), "", &format!("--listen-clients {}", self.client_address));
+        self.process =
+            spawn_first_node(self.directory.path(), "", &format!("--listen-clients {}", self.client_address));
         self.wait_for_log("is ready");
     }
 

@@ -87,7 +87,7 @@ pub(crate) struct Cluster {
 impl Cluster {
     pub(crate) fn start(run: &Rc<Run>, directory: &Path, seed: u64, combination: Combination) -> Self {
         let Combination { protocol, quorums, .. } = combination;
-        let mut local_cluster = LocalCluster::create_for(Some(MACHINE), directory, protocol, quorums, 3, None).unwrap();
+        let mut local_cluster = LocalCluster::create(Some(MACHINE), directory, protocol, quorums, 3, None).unwrap();
         local_cluster.options = combination.node_options();
         let network = Network::start(&local_cluster.members, seed).unwrap();
         let mut supervisor = Supervisor::new(local_cluster, Events::new()).unwrap();
@@ -228,7 +228,7 @@ impl Cluster {
     }
 
     pub(crate) fn stop(&mut self) {
-        assert_eq!(self.supervisor.stop(), [], "these nodes did not stop");
+        assert_eq!(self.supervisor.stop().killed, [], "these nodes did not stop");
         for node in NODES.iter() {
             assert!(!self.read_log(node).contains("panicked at"), "a thread of {node} has failed");
         }
@@ -279,7 +279,8 @@ impl Cluster {
         // A node that isn't an initial member has no client address yet, and must join the cluster.
         let client_options =
             client_address.map_or_else(|| format!("{} --join", self.free_address()), |address| address.to_string());
-        let options = format!("--peers {peers} --listen {listen} --listen-clients {client_options} --checkpoint-past 1");
+        let options =
+            format!("--peers {peers} --listen {listen} --listen-clients {client_options} --checkpoint-past 1");
         let options = format!("{options} --disk-faults slow:0.001,seed:{}", self.run.random_below(1 << 32));
 
         fs::write(self.supervisor.cluster.log(node), self.read_log(node) + START_MARKER).unwrap();

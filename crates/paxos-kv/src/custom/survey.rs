@@ -43,7 +43,7 @@ impl Survey {
     /// Returns the request that passes this survey to its node's service. The request doesn't get a response.
     #[must_use]
     pub fn request(&self) -> Request {
-        Request::survey(encode_long(self).unwrap_or_default().into())
+        Request::Survey(encode_long(self).unwrap_or_default().into())
     }
 
     pub(super) fn decode(bytes: &[u8]) -> Option<Self> {

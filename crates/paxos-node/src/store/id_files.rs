@@ -3,8 +3,6 @@
 //! - `known-nodes` holds the *data IDs*, random numbers that identify this node's and its peers' data directories.
 //! - `cluster-id` identifies the cluster that the data belongs to.
 //! - `old-copy` exists if a peer has proved that the directory is an outdated copy.
-//!
-//! The warnings keep the log targets that earlier releases used, because operators may have them in `RUST_LOG`.
 
 use std::{
     fs, io,
@@ -50,7 +48,7 @@ impl DataDirectory for IdFiles {
         let Err(error) = self.create_data_ids(ids) else { return true };
         let file = known_nodes_path(&self.directory);
         warn!(
-            target: "paxos_node::store::known", node = %self.node, file = %file.display(), %error,
+            target: "paxos::node", node = %self.node, file = %file.display(), %error,
             "cannot store a peer's data ID"
         );
         false
@@ -68,7 +66,7 @@ impl DataDirectory for IdFiles {
     fn store_cluster_id(&mut self, id: &ClusterId) {
         if let Err(error) = cluster_file::write(id, &self.directory) {
             warn!(
-                target: "paxos_node::store::known::meeting", node = %self.node, directory = %self.directory.display(), %error,
+                target: "paxos::node", node = %self.node, directory = %self.directory.display(), %error,
                 "cannot store the cluster ID"
             );
         }
@@ -86,7 +84,7 @@ impl DataDirectory for IdFiles {
     fn mark_old_copy(&mut self, reason: &str) {
         if let Err(error) = OldCopy::new(reason).write_marker(&self.directory) {
             warn!(
-                target: "paxos_node::store::known", node = %self.node, %error,
+                target: "paxos::node", node = %self.node, %error,
                 "cannot mark the data directory as an old copy"
             );
         }

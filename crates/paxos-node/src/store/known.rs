@@ -16,7 +16,6 @@ use paxos_host::{
     peers::{DataIds, KnownIds},
 };
 use paxos_process::{NodeId, NodeSet};
-use paxos_wal::sync_directory;
 use tokio::sync::SetOnce;
 
 use super::id_files::{self, IdFiles};
@@ -61,25 +60,11 @@ impl KnownNodes {
         id_files::known_nodes_path(directory.as_ref()).exists()
     }
 
-    /// Removes the data ID file if there is no proof that the node has lost any data, and returns whether it was
-    /// removed.
-    ///
-    /// This is the case if the node was started without data and without `--new-cluster`, but no peer has shown that it
-    /// had data before. Such a node may in fact be a member of a new cluster.
-    ///
-    /// # Errors
-    ///
-    /// If the file cannot be removed.
-    pub fn remove_without_proof(directory: impl AsRef<Path>) -> io::Result<bool> {
-        if !Self::is_loss_unproved_in(directory.as_ref()) {
-            return Ok(false);
-        }
-        fs::remove_file(id_files::known_nodes_path(directory.as_ref()))?;
-        sync_directory(directory.as_ref()).map(|()| true)
-    }
-
     /// Returns whether the data ID file in `directory` records a data loss that no peer has confirmed. Returns false if
-    /// the file is missing or unreadable. See [`remove_without_proof`](Self::remove_without_proof).
+    /// the file is missing or unreadable.
+    ///
+    /// A loss is unconfirmed if the node was started without data and without `--new-cluster`, but no peer has shown
+    /// that it had data before. Such a node may in fact be a member of a new cluster.
     pub(crate) fn is_loss_unproved_in(directory: &Path) -> bool {
         let text = fs::read_to_string(id_files::known_nodes_path(directory)).ok();
         let ids = text.as_deref().and_then(DataIds::parse);

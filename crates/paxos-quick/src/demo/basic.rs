@@ -203,7 +203,7 @@ impl BasicDemo {
              node can therefore recover the value by asking a majority. n3 goes first.",
         )?;
         // `stop` returns the nodes that didn't stop in time.
-        if let Some(node) = self.supervisor.stop().first() {
+        if let Some(node) = self.supervisor.stop().killed.first() {
             bail!("timed out waiting for {node} to stop");
         }
         self.start_nodes(&NODES)?;

@@ -80,7 +80,8 @@ impl StoreDemo {
         let directory = OutputDirectory::new(self.data.as_deref(), "--data", "paxos-demo-", self.keep)?;
         let quiet = self.quiet || self.json;
         let first_port = None; // use free ports
-        let cluster = LocalCluster::create(directory.path(), protocol, protocol.quorums(), self.nodes, first_port)?;
+        let cluster =
+            LocalCluster::create(None, directory.path(), protocol, protocol.quorums(), self.nodes, first_port)?;
 
         let mut scenario = Scenario::new(Supervisor::new(cluster, events)?, quiet);
         let report = scenario.run(self.clients, self.kills, user_commands)?;

@@ -10,12 +10,11 @@ use std::{
 };
 
 use paxos_kv::{Inspection, client::Config, members::Configuration};
-use paxos_node::Mismatch;
 use paxos_node::{Address, ClientError};
 use paxos_process::NodeId;
 use paxos_server::{
     args,
-    inspect::{Inspected, TransferError, inspect_members, is_leaderless, leader, silent_leader, transfer_tracked},
+    inspect::{Inspected, TransferError, inspect_members, is_leaderless, leader, silent_leader, transfer},
     overview::Overview,
     states::{Comparison, compare},
     tools::{command_line::protocols, target::each_inspected},
@@ -285,16 +284,16 @@ fn node_to_json(
 impl TransferCommand {
     /// Asks the cluster to make the requested node its leader, and prints the result.
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
-        // A mismatch means that a node and this client disagree about a setting such as the cluster's name. It selects
-        // the advice in error messages.
-        let (mut cluster, discovery_mismatch) = self.target.find_with_mismatch()?;
+        let mut cluster = self.target.find()?;
         let deadline = self.target.deadline();
         let (inspections, members) = inspect_members(&mut cluster.config, deadline);
+        // A mismatch means that a node and this client disagree about a setting such as the cluster's name. It selects
+        // the advice in error messages.
         let mismatch = inspections.values().find_map(|result| result.as_ref().err()?.mismatch());
         let config = &cluster.config;
 
         if !config.nodes.contains_key(&self.node) {
-            return Err(self.report_unknown_node(&cluster, discovery_mismatch, members.as_ref()).into());
+            return Err(self.report_unknown_node(&cluster, members.as_ref()).into());
         }
         if Instant::now() >= deadline {
             let node = self.node;
@@ -303,20 +302,18 @@ impl TransferCommand {
             return Err(self.target.unavailable(Purpose::Transfer(node), problem, mismatch).into());
         }
 
-        let mut previous_leader = None;
-        let result = transfer_tracked(config, self.node, deadline, &mut previous_leader);
-        let was_requested = previous_leader.is_some();
-        if was_requested {
+        let result = transfer(config, self.node, deadline);
+        if matches!(result, Ok(Some(_)) | Err(TransferError::Failed { was_requested: true, .. })) {
             may_change_cluster();
         }
 
-        result.map_err(|error| match error {
+        let previous_leader = result.map_err(|error| match error {
             TransferError::Leaderless => invalid(error),
-            TransferError::Failed(_) if was_requested => {
+            TransferError::Failed { was_requested: true, .. } => {
                 let problem = format!("{}\nnote: it is safe to run the transfer again", self.target.advice(error));
                 self.target.failed(problem, /* is_outcome_unknown */ true)
             }
-            TransferError::Failed(_) => {
+            TransferError::Failed { was_requested: false, .. } => {
                 self.target.unavailable(Purpose::Transfer(self.node), self.target.advice(error), mismatch)
             }
         })?;
@@ -327,12 +324,7 @@ impl TransferCommand {
     }
 
     /// Reports why the client has no address for the requested leader.
-    fn report_unknown_node(
-        &self,
-        cluster: &Named,
-        mismatch: Option<Mismatch>,
-        members: Option<&Configuration>,
-    ) -> Reported {
+    fn report_unknown_node(&self, cluster: &Named, members: Option<&Configuration>) -> Reported {
         let node = self.node;
         if let Some(configuration) = members
             && configuration.nodes().contains(node)
@@ -350,6 +342,6 @@ impl TransferCommand {
 
         // The node may be at one of the addresses that didn't respond.
         let problem = format!("leadership was not transferred, because none of the nodes that responded is {node}");
-        self.target.unavailable(Purpose::Transfer(node), problem, mismatch)
+        self.target.unavailable(Purpose::Transfer(node), problem, cluster.mismatch)
     }
 }

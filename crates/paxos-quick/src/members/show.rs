@@ -6,6 +6,7 @@
 
 use std::process::ExitCode;
 
+use paxos_host::readiness::tolerated;
 use paxos_kv::{
     Ask, Reply,
     members::{Configuration, Objection},
@@ -15,7 +16,7 @@ use paxos_process::{NodeId, NodeSet};
 use paxos_server::{
     inspect::{Inspected, ask, silent_leader},
     overview::Overview,
-    readiness::{Obstacle, Readiness, tolerated},
+    readiness::{Obstacle, Readiness},
     tools::target::each_inspected,
     update_members,
 };

@@ -1,9 +1,15 @@
 //! Determines from a node's log why the node exited. [`Cause`] itself is defined in `os/cause.rs`.
 
+use paxos_host::peers::OLD_COPY_MESSAGE;
+use paxos_process::NodeId;
 use serde::Deserialize as _;
 use serde_json::Value;
 
-use super::{Cause, has_disagreed, has_old_copy, is_port_taken, must_stay_down};
+use super::{Cause, LocalCluster};
+use crate::{
+    data::disagreement::ONLY_COPY_MESSAGE,
+    os::cause::{CANNOT_LISTEN_ERROR, MUST_STAY_DOWN_ERROR},
+};
 
 impl Cause {
     /// Extracts the cause from a line of a JSON log. An unknown cause becomes [`Other`](Self::Other).
@@ -11,7 +17,7 @@ impl Cause {
     pub fn in_line(line: &Value) -> Self {
         match line.get("cause") {
             Some(cause) => Self::deserialize(cause).unwrap_or_default(),
-            None => Self::from_legacy_message(line["message"].as_str().unwrap_or_default()),
+            None => Self::from_message(line["message"].as_str().unwrap_or_default()),
         }
     }
 
@@ -20,16 +26,24 @@ impl Cause {
         matches!(self, Self::OldCopy | Self::Disagreement | Self::NoRecovery)
     }
 
-    /// Infers the cause from the message. Nodes up to version 0.5.0 don't log a `cause` field, and a newer tool may
-    /// read their logs.
-    pub(super) fn from_legacy_message(message: &str) -> Self {
-        match message {
-            _ if has_disagreed(message) => Self::Disagreement,
-            _ if has_old_copy(message) => Self::OldCopy,
-            _ if must_stay_down(message) => Self::NoRecovery,
-            _ if is_port_taken(message) => Self::PortTaken,
-            _ => Self::Other,
-        }
+    /// Infers the cause from an error message that has no `cause` field, such as one that a custom program has printed
+    /// as plain text.
+    pub(crate) fn from_message(message: &str) -> Self {
+        let phrases = [
+            (ONLY_COPY_MESSAGE, Self::Disagreement),
+            (OLD_COPY_MESSAGE, Self::OldCopy),
+            (MUST_STAY_DOWN_ERROR, Self::NoRecovery),
+            (CANNOT_LISTEN_ERROR, Self::PortTaken),
+        ];
+        phrases.into_iter().find(|(phrase, _)| message.contains(phrase)).map_or(Self::Other, |(_, cause)| cause)
+    }
+}
+
+impl LocalCluster {
+    /// Whether the node has lost its data and its protocol has no recovery rule. The other cases of
+    /// [`Cause::NoRecovery`] need different advice, which is in the node's [last message](Self::last_words).
+    pub fn lacks_recovery_rule(&self, node: NodeId) -> bool {
+        self.cause(node) == Cause::NoRecovery && self.last_words(node).contains(MUST_STAY_DOWN_ERROR)
     }
 }
 
@@ -38,7 +52,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::{NodeId, Protocol, cluster::LocalCluster};
+    use crate::Protocol;
 
     #[test]
     fn the_message_is_used_only_if_the_cause_field_is_missing() {
@@ -72,7 +86,7 @@ mod tests {
     fn the_last_log_message_includes_its_help_and_note_lines() {
         let directory = tempfile::tempdir().unwrap();
         let cluster =
-            LocalCluster::create(directory.path(), Protocol::Raft, Protocol::Raft.quorums(), 1, None).unwrap();
+            LocalCluster::create(None, directory.path(), Protocol::Raft, Protocol::Raft.quorums(), 1, None).unwrap();
         let error = "n1 found no data\nnote: it must stay down permanently\nhelp: replace it";
 
         for last_entry in [error.to_owned(), json!({ "message": error }).to_string()] {

@@ -15,11 +15,10 @@ use std::{
 
 use anyhow::{Context, anyhow, bail};
 use paxos_host::start::RESTORE_DIRECTORY;
-use paxos_node::{
-    Identity, Key, KnownNodes, Store, StoreError, create_directory, free_addresses, private_file, sync_directory,
-};
+use paxos_node::{Identity, Key, KnownNodes, Store, StoreError, free_addresses};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Rule;
+use paxos_wal::{create_directory, private_file, sync_directory};
 
 use super::{
     LocalCluster,
@@ -73,21 +72,6 @@ impl LocalCluster {
     /// Fails if the directory contains a complete cluster, an interrupted restore or unrelated files, if the quorum
     /// rule doesn't fit the number of nodes, if no port is free, or if the files can't be written.
     pub fn create(
-        directory: &Path,
-        protocol: Protocol,
-        rule: Rule,
-        node_count: u8,
-        port: Option<u16>,
-    ) -> anyhow::Result<Self> {
-        Self::create_for(None, directory, protocol, rule, node_count, port)
-    }
-
-    /// Like [`create`](Self::create), but for the state machine named `machine`. `None` means the key-value store.
-    ///
-    /// # Errors
-    ///
-    /// Fails in the same cases as [`create`](Self::create).
-    pub fn create_for(
         machine: Option<&str>,
         directory: &Path,
         protocol: Protocol,
@@ -174,7 +158,7 @@ impl LocalCluster {
     /// found empty later, the node must have lost its data.
     fn create_founding_node(&self, id: NodeId) -> anyhow::Result<()> {
         let data_directory = self.data(id);
-        crate::found(&data_directory).with_context(|| format!("cannot write to {}", data_directory.display()))?;
+        paxos_node::found(&data_directory).with_context(|| format!("cannot write to {}", data_directory.display()))?;
         // The log has no records yet, so the record type doesn't matter.
         Store::<()>::create(&data_directory, self.identity(id, &self.quorums()?))?;
         Ok(())
@@ -390,7 +374,7 @@ mod tests {
 
     /// Creates a cluster with the protocol's default quorums.
     fn create_cluster(directory: &Path, protocol: Protocol, node_count: u8) -> anyhow::Result<LocalCluster> {
-        LocalCluster::create(directory, protocol, protocol.quorums(), node_count, None)
+        LocalCluster::create(None, directory, protocol, protocol.quorums(), node_count, None)
     }
 
     #[test]

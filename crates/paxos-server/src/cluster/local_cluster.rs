@@ -25,10 +25,11 @@ use paxos_kv::{
     client::{Config, file::tls_options},
     members::Configuration,
 };
-use paxos_node::{Address, Identity, Key, Tls, private_file, sync_directory};
+use paxos_node::{Address, Identity, Key, Tls};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::{Quorums, Rule};
 use paxos_text::{MAX_TEXT, read_file};
+use paxos_wal::{private_file, sync_directory};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -346,7 +347,7 @@ impl LocalCluster {
         let entry = self.read_last_log_entry(id).unwrap_or_default();
         match serde_json::from_str(&entry) {
             Ok(line) => Cause::in_line(&line),
-            Err(_) => Cause::from_legacy_message(&entry), // a custom program's `main` has printed the error
+            Err(_) => Cause::from_message(&entry), // a custom program's `main` has printed the error
         }
     }
 

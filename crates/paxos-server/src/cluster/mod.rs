@@ -19,7 +19,7 @@
 //!     let cluster = if LocalCluster::exists(directory) {
 //!         LocalCluster::open(directory)?
 //!     } else {
-//!         LocalCluster::create(directory, protocol, protocol.quorums(), 3, None)?
+//!         LocalCluster::create(None, directory, protocol, protocol.quorums(), 3, None)?
 //!     };
 //!
 //!     let mut nodes = Restarter::start(Supervisor::new(cluster, events)?)?;
@@ -47,13 +47,13 @@ use std::path::Path;
 
 use crate::{Protocol, StateMachine, os::lines::on_stderr};
 
-pub use crate::{data::disagreement::has_disagreed, os::cause::Cause};
+pub use crate::os::cause::Cause;
 pub use creation::{MAX_NODES, is_empty};
 pub use local_cluster::LocalCluster;
 pub(crate) use local_cluster::{DESCRIPTION_FILE, OPTIONS_FILE, client_files, description_path};
 pub use process::{ChildProcess, Nodes};
 pub use restarter::{NodeEvent, Restarter, Unstopped};
-pub use supervisor::{Event, Events, Interrupted, Remote, Supervisor, has_old_copy, is_port_taken, must_stay_down};
+pub use supervisor::{Event, Events, Interrupted, Remote, Shutdown, Supervisor};
 
 /// Runs a three-node cluster with the state machine `M` until Ctrl-C or SIGTERM, restarting any node that fails. The
 /// cluster is created in `directory` unless one already exists there.
@@ -76,7 +76,7 @@ pub fn run<M: StateMachine>(directory: &Path) -> anyhow::Result<()> {
     let cluster = if LocalCluster::exists(directory) {
         LocalCluster::open(directory)?
     } else {
-        LocalCluster::create_for(Some(M::NAME), directory, protocol, protocol.quorums(), NODE_COUNT, None)?
+        LocalCluster::create(Some(M::NAME), directory, protocol, protocol.quorums(), NODE_COUNT, None)?
     };
     let machine = cluster.machine.as_deref().unwrap_or("the key-value store");
     anyhow::ensure!(

@@ -163,20 +163,9 @@ impl Restarter {
 
     /// [Stops](Supervisor::stop) all nodes and returns those that didn't shut down cleanly.
     pub fn stop(&mut self) -> Unstopped {
-        let mut unstopped = Unstopped::default();
-        for (node, status) in self.supervisor.stop_each() {
-            let Some(status) = status else {
-                unstopped.killed.push(node);
-                continue;
-            };
-
-            // Termination by a signal gives no exit code. It isn't the node's fault, because a service manager may
-            // signal all processes.
-            if status.code().is_some_and(|code| code != 0) {
-                unstopped.failed.insert(node, self.supervisor.cluster.last_words(node));
-            }
-        }
-        unstopped
+        let shutdown = self.supervisor.stop();
+        let failed = shutdown.failed.into_iter().map(|node| (node, self.supervisor.cluster.last_words(node))).collect();
+        Unstopped { killed: shutdown.killed, failed }
     }
 
     /// If `line` reports a membership change, records the change and starts the new nodes. Because the nodes themselves

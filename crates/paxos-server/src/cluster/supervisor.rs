@@ -16,15 +16,11 @@ use std::{
 };
 
 use anyhow::Context;
-use paxos_host::peers::OLD_COPY_MESSAGE;
 use paxos_process::NodeId;
 use serde_json::Value;
 
 use super::{ChildProcess, LocalCluster, Nodes};
-use crate::os::{
-    cause::{CANNOT_LISTEN_ERROR, MUST_STAY_DOWN_ERROR},
-    ending::install_stop_handler,
-};
+use crate::os::ending::install_stop_handler;
 
 /// An event reported by a [`Supervisor`].
 pub enum Event {
@@ -150,6 +146,15 @@ pub struct Supervisor<N = LocalCluster> {
     events: Events,
 }
 
+/// The nodes that didn't shut down cleanly in [`Supervisor::stop`].
+#[derive(Debug, Default)]
+pub struct Shutdown {
+    /// The nodes that didn't stop in time and were killed.
+    pub killed: Vec<NodeId>,
+    /// The nodes that exited with an error.
+    pub failed: Vec<NodeId>,
+}
+
 /// The current process of a running node.
 struct NodeProcess {
     /// Distinguishes this process from the node's earlier ones.
@@ -234,21 +239,25 @@ impl<N: Nodes> Supervisor<N> {
         }
     }
 
-    /// Stops all nodes, kills any that don't stop in time, and returns the ones that were killed. No data is lost
-    /// either way, because nodes write their promises and votes to disk before sending them.
-    pub fn stop(&mut self) -> Vec<NodeId> {
-        self.stop_each().into_iter().filter(|(_, status)| status.is_none()).map(|(node, _)| node).collect()
-    }
-
-    /// Like [`stop`](Self::stop), but returns each node's exit status, or `None` for a node that was killed.
-    pub fn stop_each(&mut self) -> BTreeMap<NodeId, Option<ExitStatus>> {
+    /// Stops all nodes and kills any that don't stop in time. No data is lost either way, because nodes write their
+    /// promises and votes to disk before sending them.
+    pub fn stop(&mut self) -> Shutdown {
         for process in self.running.values_mut() {
             process.child.close_stdin();
         }
 
         let deadline = Instant::now() + STOP_TIMEOUT;
-        let processes = std::mem::take(&mut self.running).into_iter();
-        processes.map(|(node, mut process)| (node, process.child.ends_by(deadline))).collect()
+        let mut shutdown = Shutdown::default();
+        for (node, mut process) in std::mem::take(&mut self.running) {
+            match process.child.ends_by(deadline) {
+                None => shutdown.killed.push(node),
+                // Termination by a signal gives no exit code. It isn't the node's fault, because a service manager may
+                // signal all processes.
+                Some(status) if status.code().is_some_and(|code| code != 0) => shutdown.failed.push(node),
+                Some(_) => {}
+            }
+        }
+        shutdown
     }
 
     /// Waits until `deadline` for the next event, and returns `None` if none arrives.
@@ -292,22 +301,6 @@ impl<N: Nodes> Supervisor<N> {
             }
         }
     }
-}
-
-/// Whether a node's last log message indicates [`PortTaken`](super::Cause::PortTaken). This is for nodes up to version
-/// 0.5.0, whereas [`LocalCluster::cause`] works with all versions.
-pub fn is_port_taken(last_message: &str) -> bool {
-    last_message.contains(CANNOT_LISTEN_ERROR)
-}
-
-/// Like [`is_port_taken`], but checks for [`NoRecovery`](super::Cause::NoRecovery).
-pub fn must_stay_down(last_message: &str) -> bool {
-    last_message.contains(MUST_STAY_DOWN_ERROR)
-}
-
-/// Like [`is_port_taken`], but checks for [`OldCopy`](super::Cause::OldCopy).
-pub fn has_old_copy(last_message: &str) -> bool {
-    last_message.contains(OLD_COPY_MESSAGE)
 }
 
 /// How long the nodes may take to stop before they are killed.

@@ -17,8 +17,8 @@ use std::{
 use anyhow::Context as _;
 use paxos_kv::Fold;
 use paxos_messages::Slot;
-use paxos_node::private_file;
 use paxos_raft::{Position, Term};
+use paxos_wal::private_file;
 
 /// Saves a running node's bookmark in its data directory. A background thread writes the file, so that a hanging disk
 /// doesn't block the process.

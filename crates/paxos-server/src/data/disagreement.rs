@@ -66,13 +66,6 @@ impl DisagreementGuard {
     }
 }
 
-/// Returns whether the final log output of a node of version 0.5.0 or earlier reports a
-/// [`Disagreement`](crate::cluster::Cause::Disagreement). [`LocalCluster::cause`](crate::cluster::LocalCluster::cause)
-/// works with all versions.
-pub fn has_disagreed(final_output: &str) -> bool {
-    final_output.contains(ONLY_COPY_MESSAGE)
-}
-
 /// Returns whether a panic message reports that the nodes contradict each other. The message of an invariant violation
 /// has the form `INVARIANT: details`.
 pub(crate) fn is_disagreement(message: &str) -> bool {
@@ -120,14 +113,16 @@ fn rescue_advice(node: NodeId, data_dir: &Path, protocol: Option<Protocol>, mach
 /// The invariant names that start the panic message of a disagreement. They can't change, because the markers written
 /// by released versions also start with them.
 const AGREEMENT_INVARIANTS: [&str; 2] = ["Agreement", "Election Safety"];
-/// A phrase that appears in the advice for every disagreement. Released tools and callers of [`has_disagreed`] search
+/// A phrase that appears in the advice for every disagreement. Released tools and `Cause::from_message` search
 /// for it, so it can't change.
-const ONLY_COPY_MESSAGE: &str = "may have the only copy of acknowledged writes";
+pub(crate) const ONLY_COPY_MESSAGE: &str = "may have the only copy of acknowledged writes";
 
 #[cfg(test)]
 mod tests {
+    use paxos_host::peers::OLD_COPY_MESSAGE;
+
     use super::*;
-    use crate::cluster::{has_old_copy, must_stay_down};
+    use crate::os::cause::{Cause, MUST_STAY_DOWN_ERROR};
 
     #[test]
     fn only_a_disagreement_prevents_the_next_start() {
@@ -142,7 +137,8 @@ mod tests {
             let guard = DisagreementGuard::new(NodeId(1), directory.path(), Some(Protocol::Raft), None);
 
             let text = guard.handle_panic(message);
-            assert!(text.starts_with(message) && has_disagreed(&text) == is_disagreement, "{text}");
+            assert!(text.starts_with(message), "{text}");
+            assert_eq!(Cause::from_message(&text) == Cause::Disagreement, is_disagreement, "{text}");
             assert_eq!(guard.ensure_unmarked().err(), is_disagreement.then_some(NodeError::Panicked(text)));
         }
     }
@@ -151,7 +147,8 @@ mod tests {
     fn advice_is_not_mistaken_for_a_report_of_unusable_data() {
         for protocol in Protocol::ALL {
             let text = rescue_advice(NodeId(1), Path::new("a b"), Some(protocol), Some(COORDINATION_MACHINE));
-            assert!(has_disagreed(&text) && !has_old_copy(&text) && !must_stay_down(&text), "{text}");
+            assert_eq!(Cause::from_message(&text), Cause::Disagreement, "{text}");
+            assert!(!text.contains(OLD_COPY_MESSAGE) && !text.contains(MUST_STAY_DOWN_ERROR), "{text}");
             assert_eq!(text.contains("saved-n1 --new-cluster`"), protocol.has_leader(), "{text}");
         }
     }

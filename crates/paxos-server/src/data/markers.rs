@@ -7,7 +7,7 @@ use std::{
     path::Path,
 };
 
-use paxos_node::{private_file, sync_directory};
+use paxos_wal::{private_file, sync_directory};
 
 use crate::NodeError;
 

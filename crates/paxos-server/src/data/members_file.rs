@@ -19,10 +19,11 @@ use std::{
 use anyhow::{Context as _, ensure};
 use paxos_host::start::StoredMembers;
 use paxos_kv::members::Configuration;
-use paxos_node::{Address, create_directory, sync_directory};
+use paxos_node::Address;
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::{Quorums, Rule};
 use paxos_text::{MAX_TEXT, read_file};
+use paxos_wal::{create_directory, sync_directory};
 use serde::Deserialize;
 
 use crate::options::args::{Member, node_id};

@@ -25,7 +25,7 @@ pub(crate) fn load_programs(file: &Path) -> Programs {
 /// Atomically replaces the file with `programs`.
 pub(crate) fn save_programs(file: &Path, programs: &Programs) -> io::Result<()> {
     let temp_path = file.with_extension("new");
-    let mut temp_file = paxos_node::private_file().write(true).create(true).truncate(true).open(&temp_path)?;
+    let mut temp_file = paxos_wal::private_file().write(true).create(true).truncate(true).open(&temp_path)?;
     temp_file.write_all(&encode_long(programs).map_err(io::Error::other)?)?;
     temp_file.sync_all()?;
     fs::rename(&temp_path, file)

@@ -94,7 +94,7 @@ impl<R: StoreNode> Observer<R> for EventLog {
             Event::Start
             | Event::Receive { .. }
             | Event::Request(Request::Client { .. })
-            | Event::Request(Request::Snapshot | Request::Suspend | Request::Resume) => {}
+            | Event::Request(Request::Snapshot | Request::Suspend | Request::Resume | Request::Survey(_)) => {}
         }
     }
 

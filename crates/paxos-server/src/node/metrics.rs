@@ -16,6 +16,7 @@ use std::{
 };
 
 use anyhow::Context;
+use paxos_host::readiness::tolerated;
 use paxos_kv::Status;
 use paxos_node::{MetricsServer, Roster};
 use tokio::{runtime::Builder, time::timeout};
@@ -30,7 +31,7 @@ use crate::{
         settings::Settings,
     },
     operator::{
-        readiness::{Obstacle, Readiness, tolerated},
+        readiness::{Obstacle, Readiness},
         wire::{Question, unpack},
     },
 };
@@ -119,7 +120,7 @@ fn serve(
         }
     };
 
-    MetricsServer::serve_ready(listener, write_metrics, check_readiness).context("cannot serve metrics")
+    MetricsServer::start(listener, write_metrics, check_readiness).context("cannot serve metrics")
 }
 
 /// Binds the metrics server's listener. If the port is 0, the operating system picks a free one, which is stored in

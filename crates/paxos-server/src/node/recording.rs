@@ -5,10 +5,11 @@ use std::{collections::BTreeMap, fmt::Display, fs::File, io::Read as _, path::Pa
 
 use anyhow::{Context as _, bail, ensure};
 use paxos_messages::Observed;
-use paxos_node::{Observer, private_file};
+use paxos_node::Observer;
 use paxos_process::{EventOf, NodeId, NodeSet, TimerOp};
 use paxos_quorums::Quorums;
 use paxos_run::{Header, Recorder};
+use paxos_wal::private_file;
 use serde::Serialize;
 use serde_json::{Value, json};
 use tracing::error;

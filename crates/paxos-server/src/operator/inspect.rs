@@ -19,7 +19,7 @@ use paxos_node::{Address, ClientError};
 use paxos_process::{NodeId, NodeSet};
 use serde::de::DeserializeOwned;
 
-pub use self::transfer::{TransferError, Transfers, transfer, transfer_tracked};
+pub use self::transfer::{TransferError, Transfers, transfer};
 use crate::{
     Inspection,
     operator::{

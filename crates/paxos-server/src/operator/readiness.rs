@@ -4,7 +4,7 @@
 use std::{path::Path, time::SystemTime};
 
 pub(crate) use paxos_host::readiness::is_settled;
-pub use paxos_host::readiness::{Obstacle, Readiness, roughly, tolerated};
+pub use paxos_host::readiness::{Obstacle, Readiness};
 
 /// Returns the modification time of the log in `data_directory`, or `None` if the file system can't report it.
 #[must_use]

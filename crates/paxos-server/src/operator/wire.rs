@@ -1,8 +1,8 @@
-//! The wire format of the requests that a node accepts: the original [`Ask`] requests and the newer [`Question`]
-//! requests.
+//! The wire format of the requests that a node accepts. An [`Ask`] is for the store, and a [`Question`] is about the
+//! node that runs it. They are separate types so that the stores don't depend on the node's backups and probes.
 //!
-//! A `Question` is encoded as if it were one more variant of `Ask`. Each `Question` has its own response type, which is
-//! encoded and sent as the value in a `Reply::Found`. Nodes and clients of earlier versions expect this encoding.
+//! On the wire, a `Question` is encoded as if it were one more variant of `Ask`. Each `Question` has its own response
+//! type, which is encoded and sent as the value in a `Reply::Found`.
 
 use std::fmt;
 

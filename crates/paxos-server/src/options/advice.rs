@@ -6,8 +6,9 @@
 
 use std::path::Path;
 
-use paxos_node::{Identity, StoreError, WalError, dangling_link};
+use paxos_node::{Identity, StoreError, WalError};
 use paxos_process::NodeId;
+use paxos_wal::dangling_link;
 
 use crate::{
     NodeError, Protocol,
@@ -255,7 +256,7 @@ mod tests {
     use paxos_quorums::Quorums;
 
     use super::*;
-    use crate::{Decree, cluster::must_stay_down, identity, program::basic};
+    use crate::{Decree, identity, program::basic};
 
     fn advice(protocol: Protocol, data_dir: &Path, knows_peers: bool) -> Advice<'_> {
         Advice { protocol, node: NodeId(1), data_dir, target_flags: String::new(), knows_peers }
@@ -272,7 +273,7 @@ mod tests {
             if !protocol.recalls() {
                 texts.extend([advice.no_data_message(true), advice.no_data_message(false), advice.not_new_message("")]);
             }
-            assert!(texts.iter().all(|text| must_stay_down(text) != protocol.recalls()), "{texts:#?}");
+            assert!(texts.iter().all(|text| text.contains(MUST_STAY_DOWN_ERROR) != protocol.recalls()), "{texts:#?}");
 
             texts.push(expected_data_message(NodeId(1), data_dir, Some(protocol), knows_peers));
             let is_raft = protocol == Protocol::Raft;

@@ -25,9 +25,9 @@ pub enum Cause {
 }
 
 /// Text that appears in the error message for [`Cause::PortTaken`]. It must not change, because released tools and
-/// callers of `is_port_taken` search for it in a node's last log message.
+/// `Cause::from_message` search for it in a node's last log message.
 pub(crate) const CANNOT_LISTEN_ERROR: &str = "cannot listen on";
 
 /// Text that appears in the error message if the protocol has no recovery rule. It must not change either, because
-/// released tools and callers of `must_stay_down` search for it.
+/// released tools and `Cause::from_message` search for it.
 pub(crate) const MUST_STAY_DOWN_ERROR: &str = "must stay down permanently";

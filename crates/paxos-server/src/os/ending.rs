@@ -131,12 +131,8 @@ pub(crate) fn install_stop_handler(
 /// Installs a panic hook that exits the process with code 4 when any thread panics. A program that continued without
 /// one of its threads would look healthy while doing only part of its work. A panic that affects only a single request
 /// is logged instead.
-pub fn at_a_panic() {
-    install_panic_hook(Box::new(str::to_owned));
-}
-
-/// Like [`at_a_panic`], but before the process exits, `explain` turns the panic message into the text that the operator
-/// sees.
+///
+/// Before the process exits, `explain` turns the panic message into the text that the operator sees.
 pub(crate) fn install_panic_hook(explain: Box<dyn Fn(&str) -> String + Send + Sync>) {
     panic::set_hook(Box::new(move |panic| {
         let backtrace = Backtrace::capture(); // empty unless RUST_BACKTRACE is set
@@ -269,7 +265,7 @@ mod tests {
     fn a_panic_in_any_thread_ends_the_process() {
         if let Some(format) = env::var_os(SUBPROCESS_ENV_VAR) {
             lines::set_json(format == "json");
-            at_a_panic();
+            install_panic_hook(Box::new(str::to_owned));
             assert!(paxos_kv::catch_panic(|| panic!("a query fails alone")).is_err());
             let _ = thread::Builder::new().name("n1 net".into()).spawn(|| panic!("on purpose")).unwrap().join();
             process::exit(0);

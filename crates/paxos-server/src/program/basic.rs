@@ -7,11 +7,9 @@ use clap::Arg;
 use paxos_catalogue::{Decision, ENTRIES, Make, Options, Purpose, Visitor, enter};
 use paxos_host::start::RESTORE_DIRECTORY;
 use paxos_messages::single::{Output, Request, Timer};
-use paxos_node::{
-    Identity, KnownNodes, Leases, Matching, Origin, Store, StoreError, WalError, dangling_link, known_nodes,
-    sync_directory,
-};
+use paxos_node::{Identity, KnownNodes, Leases, Matching, Origin, Store, StoreError, WalError, known_nodes};
 use paxos_quorums::Rule;
+use paxos_wal::{dangling_link, sync_directory};
 use serde::{Serialize, de::DeserializeOwned};
 
 use crate::{

@@ -18,7 +18,7 @@ use crate::{
     operator::readiness::Obstacle,
 };
 
-/// The gRPC server's handle to a running node.
+/// The gRPC server's handle to a running node, with the client port's settings.
 pub struct Running {
     /// The node's ID.
     pub id: NodeId,
@@ -32,10 +32,16 @@ pub struct Running {
     pub ask: Box<dyn Fn(Ask) -> Result<oneshot::Receiver<Reply>, AskError> + Send + Sync>,
     /// A cluster client for making membership changes.
     pub client: Client,
+    /// The certificates, if clients must use TLS.
+    pub tls: Option<HttpTls>,
+    store: Arc<dyn StoreHandle>,
+    monitor: Monitor,
+    metrics_provider: MetricsProvider,
+    stop_sender: StopSender,
+    leader_stats: Arc<Mutex<LeaderStats>>,
+    retention: Option<Retention>,
+    election_timeout: Duration,
 }
-
-/// A function that starts the server. The server stops when the returned value is dropped.
-pub type Start = fn(Running) -> anyhow::Result<Box<dyn Any>>;
 
 /// How much history the leader keeps, if the operator has set a policy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,19 +53,6 @@ pub enum Retention {
     Time(Duration),
     /// Keep this many revisions.
     Revisions(u32),
-}
-
-/// The client port's settings and node state, which the server needs for TLS, metrics, health probes and compaction.
-pub struct Port {
-    /// The certificates, if clients must use TLS.
-    pub tls: Option<HttpTls>,
-    store: Arc<dyn StoreHandle>,
-    monitor: Monitor,
-    metrics_provider: MetricsProvider,
-    stop_sender: StopSender,
-    leader_stats: Arc<Mutex<LeaderStats>>,
-    retention: Option<Retention>,
-    election_timeout: Duration,
 }
 
 /// A pending request from the user to stop the node. The node keeps running until this value is dropped.
@@ -87,7 +80,7 @@ pub(crate) struct LeaderStats {
     change_count: u64,
 }
 
-impl Port {
+impl Running {
     /// Returns the node's counters. They remain available while its disk is hanging.
     #[must_use]
     pub fn counts(&self) -> Counts {
@@ -150,12 +143,12 @@ impl Port {
     }
 }
 
-/// A [`Start`] function that also receives the [`Port`].
-pub(crate) type StartWithPort = Box<dyn Fn(Running, Port) -> anyhow::Result<Box<dyn Any>> + Send + Sync>;
+/// A function that starts the server. The server stops when the returned value is dropped.
+pub(crate) type StartServer = Box<dyn Fn(Running) -> anyhow::Result<Box<dyn Any>> + Send + Sync>;
 
 /// The node's side of the client port: how to start the server, and the state that is shared with it.
 pub(crate) struct ClientServer {
-    pub(crate) start: StartWithPort,
+    pub(crate) start: StartServer,
     pub(crate) tls: Option<HttpTls>,
     pub(crate) metrics_provider: MetricsProvider,
     pub(crate) stop_sender: StopSender,
@@ -207,7 +200,7 @@ impl ClientServer {
             );
         }
 
-        let port = Port {
+        let running = Running {
             tls: self.tls.clone(),
             store: Arc::clone(&store),
             monitor,
@@ -216,9 +209,6 @@ impl ClientServer {
             leader_stats: Arc::clone(&self.leader_stats),
             retention: self.retention,
             election_timeout: *settings.config.election.end(),
-        };
-
-        let running = Running {
             id: settings.id,
             cluster: settings.cluster.clone(),
             listen: self.listen,
@@ -235,6 +225,6 @@ impl ClientServer {
             client: Client::at(nodes, config),
         };
 
-        (self.start)(running, port)
+        (self.start)(running)
     }
 }

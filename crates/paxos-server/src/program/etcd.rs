@@ -7,7 +7,7 @@ use std::{
     any::Any,
     fmt,
     net::{Ipv4Addr, SocketAddr},
-    path::{Path, PathBuf},
+    path::Path,
     process::ExitCode,
     str::FromStr,
     sync::Arc,
@@ -21,7 +21,7 @@ use paxos_quorums::Quorums;
 
 pub use self::progress::Progress;
 pub use crate::program::{
-    client_port::{Port, Retention, Running, Start, Stop},
+    client_port::{Retention, Running, Stop},
     flags::compaction::Compaction,
 };
 use crate::{
@@ -66,21 +66,6 @@ pub enum Commands {
     // Rename `--port`, which everywhere else in `paxos etcd` means the client port.
     #[command(mut_arg("port", |arg| arg.long("peer-port")))]
     Restore(Box<Restore>),
-}
-
-/// The commands of the first release. [`Commands`] has all.
-#[derive(clap::Subcommand)]
-pub enum Command {
-    /// Run one node that serves the etcd API
-    Node(Box<Node>),
-    /// Load a file written by `etcdctl snapshot save` into a new cluster
-    Restore {
-        /// The saved file
-        file: PathBuf,
-        /// Cluster directory, containing cluster.toml
-        #[arg(long, value_name = "DIR")]
-        cluster: PathBuf,
-    },
 }
 
 const NODE_HELP: &str = "Examples:
@@ -167,44 +152,17 @@ struct UnresolvedClients {
 }
 
 impl Node {
-    /// Runs the node like [`Node::run`](crate::Node::run). `make_process` creates the node's process, and its last
-    /// argument is the `keep-history` option.
+    /// Runs the node like [`Node::run`](crate::Node::run). `make_process` creates the node's process. Its last two
+    /// arguments are the `keep-history` option and the [`Progress`] interval, which is zero if it isn't set.
+    /// `start_server` starts the server, which stops when the returned value is dropped.
     ///
     /// # Errors
     ///
     /// Fails in the same cases as [`Node::run`](crate::Node::run), or if `start_server` fails.
     pub fn run<R: StoreNode>(
         self,
-        make_process: fn(NodeId, Quorums, &Options, bool) -> R,
-        start_server: Start,
-    ) -> anyhow::Result<ExitCode> {
-        let check_and_start = move |running, port: Port| {
-            anyhow::ensure!(
-                port.tls.is_none(),
-                "this program doesn't support TLS for clients\nhelp: remove --cert-file"
-            );
-            let limits_history = port.retention().is_some_and(|retention| retention != Retention::All);
-            anyhow::ensure!(!limits_history, "this program doesn't support --auto-compaction-retention");
-
-            start_server(running)
-        };
-
-        self.run_with(
-            move |id, quorums, options, keep_history, _| make_process(id, quorums, options, keep_history),
-            check_and_start,
-        )
-    }
-
-    /// Like [`run`](Self::run), but `make_process` also receives the [`Progress`] interval (zero if it isn't set), and
-    /// `start_server` also receives the [`Port`].
-    ///
-    /// # Errors
-    ///
-    /// Fails in the same cases as [`run`](Self::run).
-    pub fn run_with<R: StoreNode>(
-        self,
         make_process: impl Fn(NodeId, Quorums, &Options, bool, Duration) -> R + Copy + Send + Sync + 'static,
-        start_server: impl Fn(Running, Port) -> anyhow::Result<Box<dyn Any>> + Send + Sync + 'static,
+        start_server: impl Fn(Running) -> anyhow::Result<Box<dyn Any>> + Send + Sync + 'static,
     ) -> anyhow::Result<ExitCode> {
         let Self { clients, advertise, keep_history, compaction, progress, flags } = self;
         let retention_policy = |merged: &MergedOptions| {

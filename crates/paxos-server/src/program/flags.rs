@@ -344,7 +344,7 @@ mod tests {
     fn a_manually_started_node_uses_its_clusters_options() {
         let directory = tempfile::tempdir().unwrap();
         let protocol = Protocol::Multi;
-        let mut cluster = LocalCluster::create(directory.path(), protocol, protocol.quorums(), 3, None).unwrap();
+        let mut cluster = LocalCluster::create(None, directory.path(), protocol, protocol.quorums(), 3, None).unwrap();
         // Returns the `leases`, `thrifty` and `metrics` options that node 2 gets from the cluster's files.
         let effective_options = |cluster: &LocalCluster| {
             let arguments = ["node", "--id=2", "--config", cluster.description().to_str().unwrap()].map(str::to_owned);
@@ -365,6 +365,17 @@ mod tests {
         cluster.options.clear();
         cluster.store_options().unwrap();
         assert_eq!(effective_options(&cluster), (false, false, None), "only the last `paxos cluster` counts");
+    }
+
+    #[test]
+    fn the_client_addresses_are_stored_under_the_key_clients() {
+        let directory = tempfile::tempdir().unwrap();
+        let protocol = Protocol::Multi;
+        let mut cluster = LocalCluster::create(None, directory.path(), protocol, protocol.quorums(), 3, None).unwrap();
+
+        cluster.options = vec!["--listen-clients=127.0.0.1:4001+".to_owned()];
+        cluster.store_options().unwrap();
+        assert_eq!(read(&cluster.description()).unwrap().clients.as_deref(), Some("127.0.0.1:4001+"));
     }
 
     #[test]

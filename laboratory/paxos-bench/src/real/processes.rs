@@ -124,6 +124,7 @@ impl ProcessCluster {
         let node_count = u8::try_from(setting.nodes.len())?;
         let protocol = contender.protocol;
         let mut cluster = LocalCluster::create(
+            None,
             &directory.join("cluster"),
             protocol,
             contender.quorum_rule(node_count),

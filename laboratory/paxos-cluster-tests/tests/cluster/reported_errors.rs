@@ -45,7 +45,7 @@ fn a_node_rejected_by_its_peers_does_not_advise_starting_them() {
 fn stopping_a_cluster_reports_the_nodes_that_failed() {
     let fixture = Local::not_started();
     let protocol = paxos_server::Protocol::Multi;
-    let cluster = LocalCluster::create(&fixture.directory(), protocol, protocol.quorums(), 1, None).unwrap();
+    let cluster = LocalCluster::create(None, &fixture.directory(), protocol, protocol.quorums(), 1, None).unwrap();
     fs::write(fixture.directory().join("n1/wal"), "this is not the log of a node").unwrap();
 
     let mut supervisor = Supervisor::new(cluster, Events::new()).unwrap();
@@ -80,7 +80,7 @@ fn a_transfer_that_outlasts_its_deadline_has_an_unknown_outcome() {
 fn a_node_that_must_stay_down_is_not_restarted_even_if_its_log_is_lost() {
     let fixture = Local::not_started();
     let protocol = paxos_server::Protocol::Multi;
-    let cluster = LocalCluster::create(&fixture.directory(), protocol, protocol.quorums(), 1, None).unwrap();
+    let cluster = LocalCluster::create(None, &fixture.directory(), protocol, protocol.quorums(), 1, None).unwrap();
     fs::write(fixture.directory().join("n1/second-cluster"), "a peer remembers other data").unwrap();
     std::os::unix::fs::symlink("/dev/null", fixture.directory().join("n1.log")).unwrap();
 

@@ -15,27 +15,28 @@ use super::*;
 #[test]
 fn proof_of_data_loss_survives_a_restart() {
     let directory = tempdir().unwrap();
-    let remove_if_unproved = || KnownNodes::remove_without_proof(&directory).unwrap();
+    let is_loss_unproved = || KnownNodes::is_loss_unproved_in(directory.path());
     let open_n2 = |origin| KnownNodes::open(&directory, NodeId(2), origin).unwrap();
-    assert!(!remove_if_unproved(), "there is no file");
+    assert!(!is_loss_unproved(), "there is no file");
 
     // n2 meets an n1 that has never seen it before, so there is no proof.
     connect(&open_n2(Origin::Lost), &new_node(1, Origin::Lost).0).unwrap();
-    assert!(remove_if_unproved());
+    assert!(is_loss_unproved());
+    fs::remove_file(directory.path().join("known-nodes")).unwrap();
 
     // This n1 remembers an earlier data ID for n2.
     let (n1, _directory) = new_node(1, Origin::NewCluster);
     connect(&n1, &new_node(2, Origin::NewCluster).0).unwrap();
     connect(&open_n2(Origin::Lost), &n1).unwrap();
-    assert!(!remove_if_unproved(), "n1 knew earlier data");
+    assert!(!is_loss_unproved(), "n1 knew earlier data");
     open_n2(Origin::Lost);
-    assert!(!remove_if_unproved(), "also if the log is lost again");
+    assert!(!is_loss_unproved(), "also if the log is lost again");
 
     // The proof is also stored if n2 is started as a new member and n1 rejects it.
     fs::remove_file(directory.path().join("known-nodes")).unwrap();
     assert!(connect(&open_n2(Origin::NewCluster), &n1).is_err());
     open_n2(Origin::Lost);
-    assert!(!remove_if_unproved(), "n1 has shown this to the new member");
+    assert!(!is_loss_unproved(), "n1 has shown this to the new member");
 }
 
 #[test]

@@ -14,7 +14,7 @@ use paxos_messages::Slot;
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
 use paxos_server::{
-    cluster::{Cause, LocalCluster, must_stay_down},
+    cluster::{Cause, LocalCluster},
     inspect::{Inspected, ask_all},
     states::{ADVICE, Comparison},
 };
@@ -203,7 +203,7 @@ fn deadlocked_recovery_warning(nodes: &BTreeSet<NodeId>, has_applied_slots: bool
 fn stopped_node_warning(cluster: &LocalCluster, node: NodeId) -> Option<Warning> {
     let cause = cluster.cause(node);
     // The advice further down is only for a protocol without a recovery rule.
-    let has_own_advice = cause == Cause::NoRecovery && !must_stay_down(&cluster.last_words(node));
+    let has_own_advice = cause == Cause::NoRecovery && !cluster.lacks_recovery_rule(node);
     if has_own_advice || matches!(cause, Cause::OldCopy | Cause::Disagreement) {
         return Some(Warning {
             is_alarm: cause == Cause::Disagreement,

@@ -34,19 +34,6 @@ use crate::operator::{formatting::each_inspected, readiness::Obstacle, survey::b
 /// Panics if `config` doesn't contain the node.
 pub fn transfer(config: &Config, node: NodeId, deadline: Instant) -> Result<Option<NodeId>, TransferError> {
     let mut previous_leader = None;
-    transfer_tracked(config, node, deadline, &mut previous_leader)?;
-    Ok(previous_leader)
-}
-
-/// Like [`transfer`], but sets `previous_leader` as soon as a leader is asked to step down. From then on, the transfer
-/// may take effect even if this function fails.
-#[doc(hidden)]
-pub fn transfer_tracked(
-    config: &Config,
-    node: NodeId,
-    deadline: Instant,
-    previous_leader: &mut Option<NodeId>,
-) -> Result<(), TransferError> {
     let start = Instant::now();
     let mut inspected = Inspected::new();
     let mut last_obstacle = None;
@@ -67,7 +54,7 @@ pub fn transfer_tracked(
 
         let current_leader = leader(&inspected);
         if current_leader == Some(node) {
-            return Ok(());
+            return Ok(previous_leader);
         } else if is_past_deadline {
             break;
         }
@@ -80,7 +67,7 @@ pub fn transfer_tracked(
         // Without a new verdict, keep the previous obstacle.
         last_obstacle = verdict.map_or(last_obstacle, Result::err);
         if let Some(reason) = leader_readiness.and_then(|readiness| non_voter_error(node, &readiness.members?)) {
-            return Err(TransferError::Failed(reason));
+            return Err(TransferError::Failed { reason, was_requested: previous_leader.is_some() });
         } else if verdict.is_some_and(|verdict| should_give_up(verdict, inspected[&node].is_ok(), start.elapsed())) {
             break;
         }
@@ -93,12 +80,11 @@ pub fn transfer_tracked(
             if !election_limit.may_ask(leader_ballot) {
                 let hint = "Its disk or network link may be too slow to win an election, or someone else may be \
                             transferring leadership";
-                return Err(TransferError::Failed(format!(
-                    "{node} did not become the leader, because {leader} was elected instead. {hint}"
-                )));
+                let reason = format!("{node} did not become the leader, because {leader} was elected instead. {hint}");
+                return Err(TransferError::Failed { reason, was_requested: previous_leader.is_some() });
             }
 
-            *previous_leader = Some(leader);
+            previous_leader = Some(leader);
             // An accepted request gets no response. The short deadline only allows time for the request to arrive.
             let _ = connect(config, leader, deadline)
                 .and_then(|mut client| client.ask(&Ask::Transfer(node).into(), Instant::now() + POLL_INTERVAL));
@@ -125,10 +111,8 @@ pub fn transfer_tracked(
     } else {
         format!("leadership was not transferred to {node}")
     };
-    Err(TransferError::Failed(format!(
-        "{outcome}: {}{obstacle_note}{pending_note}",
-        explain_failure(config, node, &inspected)
-    )))
+    let reason = format!("{outcome}: {}{obstacle_note}{pending_note}", explain_failure(config, node, &inspected));
+    Err(TransferError::Failed { reason, was_requested: previous_leader.is_some() })
 }
 
 /// Returns an error message if `node` can't lead because it isn't a voter in `membership`.
@@ -175,8 +159,13 @@ fn explain_failure(config: &Config, node: NodeId, inspected: &Inspected) -> Stri
 pub enum TransferError {
     /// The store's protocol is leaderless.
     Leaderless,
-    /// The node didn't become the leader in time. The text gives the reason, as far as it is known.
-    Failed(String),
+    /// The node didn't become the leader in time.
+    Failed {
+        /// The reason, as far as it is known.
+        reason: String,
+        /// Whether a leader was asked to step down, in which case the transfer may still take effect.
+        was_requested: bool,
+    },
 }
 
 impl fmt::Display for TransferError {
@@ -185,7 +174,7 @@ impl fmt::Display for TransferError {
             Self::Leaderless => {
                 f.write_str("cannot transfer leadership: this store has no leader, because every node serves clients")
             }
-            Self::Failed(reason) => f.write_str(reason),
+            Self::Failed { reason, .. } => f.write_str(reason),
         }
     }
 }

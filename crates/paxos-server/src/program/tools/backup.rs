@@ -9,6 +9,7 @@ use std::{
     process::{self, ExitCode},
 };
 
+use paxos_host::readiness::roughly;
 use paxos_kv::State;
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Rule;
@@ -26,10 +27,7 @@ use crate::{
     Protocol,
     backup::{Backup, BackupError, Draft, Scope},
     cluster::{LocalCluster, MAX_NODES},
-    operator::{
-        overview::readiness,
-        readiness::{last_write, roughly},
-    },
+    operator::{overview::readiness, readiness::last_write},
     options::{
         args::{self, Member, called, quoted},
         identity::COORDINATION_MACHINE,

@@ -18,7 +18,7 @@ use paxos_host::trust::{
 };
 use paxos_kv::{
     Ask, Reply,
-    client::{Client, Config, Error},
+    client::{Client, Config},
 };
 use paxos_node::{Address, ClientError, Key, Mismatch};
 
@@ -102,8 +102,6 @@ struct AdviceContext {
 #[derive(Clone)]
 struct Discovery {
     cluster: Named,
-    /// Set if a node rejected this client because of its certificates or its cluster name.
-    mismatch: Option<Mismatch>,
     /// Whether something responded at one of the addresses in [`Named::silent`], but wasn't a node that this client can
     /// use.
     was_rejected: bool,
@@ -200,6 +198,9 @@ pub struct Named {
     /// The addresses at which no node has reported its ID, each with the reason. They come from `--to` or are host
     /// names in `cluster.toml`.
     pub silent: BTreeMap<String, String>,
+    /// Set if a node at one of the `silent` addresses rejected this client because of its certificates or its cluster
+    /// name.
+    pub mismatch: Option<Mismatch>,
     /// Whether the cluster was specified with `--to`.
     pub by_address: bool,
     /// The cluster's local directory. `None` if the cluster was specified with `--to`, or if `cluster.toml` contains
@@ -292,16 +293,6 @@ impl Target {
     ///
     /// Fails if no cluster is specified or its configuration file can't be read.
     pub fn find(&self) -> Result<Named, Reported> {
-        let (cluster, _mismatch) = self.find_with_mismatch()?;
-        Ok(cluster)
-    }
-
-    /// Like [`find`](Self::find), but also returns the mismatch if one of the `silent` nodes has rejected this client.
-    ///
-    /// # Errors
-    ///
-    /// Fails in the same cases as [`find`](Self::find).
-    pub fn find_with_mismatch(&self) -> Result<(Named, Option<Mismatch>), Reported> {
         if self.options.to.iter().flatten().next().is_none() && self.options.cluster.is_none() {
             return Err(self.report_no_cluster());
         }
@@ -315,7 +306,7 @@ impl Target {
         discovery.cluster.config.deadline = self.options.deadline.max(min_deadline);
 
         let _ = self.options.context.discovery.set(discovery.clone()); // a diagnosis needs only the first result
-        Ok((discovery.cluster, discovery.mismatch))
+        Ok(discovery.cluster)
     }
 
     /// Loads the cluster's settings from its directory or from the flags, and identifies its nodes.
@@ -342,7 +333,7 @@ impl Target {
     ///
     /// Fails in the same cases as [`find`](Self::find), or if no node is known.
     pub fn config(&self) -> Result<Config, Reported> {
-        let (Named { config, .. }, mismatch) = self.find_with_mismatch()?;
+        let Named { config, mismatch, .. } = self.find()?;
         if config.nodes.is_empty() {
             let problem = if self.options.context.discovery.get().is_some_and(|discovery| discovery.was_rejected) {
                 "the request was not sent, because the handshake failed"
@@ -398,11 +389,16 @@ impl Target {
     /// Asks the node at each of `addresses` for its ID, adds the nodes to `config`, and *binds* `config` to their
     /// cluster, so that it rejects nodes of any other. Each address without a usable node is recorded with the reason.
     fn identify_nodes(&self, addresses: &[Address], mut config: Config) -> anyhow::Result<Discovery> {
-        let to_cluster =
-            |config, silent| Named { config, silent, by_address: self.options.cluster.is_none(), local: None };
+        let to_cluster = |config, silent, mismatch| Named {
+            config,
+            silent,
+            mismatch,
+            by_address: self.options.cluster.is_none(),
+            local: None,
+        };
         if addresses.is_empty() {
             // The client or tool identifies its cluster later, when it connects.
-            return Ok(Discovery { cluster: to_cluster(config, BTreeMap::new()), mismatch: None, was_rejected: false });
+            return Ok(Discovery { cluster: to_cluster(config, BTreeMap::new(), None), was_rejected: false });
         }
 
         // Nodes whose IDs are already known also count towards deciding which cluster is meant.
@@ -443,18 +439,7 @@ impl Target {
             was_rejected |= has_responded;
         }
 
-        Ok(Discovery { cluster: to_cluster(config, unusable_addresses), mismatch, was_rejected })
-    }
-
-    /// Reports why a client got no response, without advice.
-    #[deprecated = "use `unanswered_at`, which also gives advice"]
-    pub fn unanswered(&self, error: &Error) -> Reported {
-        self.failed(error, matches!(error, Error::Unknown(_)))
-    }
-
-    /// Reports why a client got no response, with advice.
-    pub fn unanswered_at(&self, client: &Client, error: &Error) -> Reported {
-        self.unanswered_for(Purpose::Other, error, client.mismatch())
+        Ok(Discovery { cluster: to_cluster(config, unusable_addresses, mismatch), was_rejected })
     }
 }
 

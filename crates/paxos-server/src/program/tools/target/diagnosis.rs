@@ -9,6 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use paxos_host::readiness::tolerated;
 use paxos_kv::{
     Ask, Reply,
     client::{Config, Error},
@@ -25,7 +26,6 @@ use crate::{
     operator::{
         formatting::{clause, each_inspected},
         inspect::{Inspected, ask, inspect_members, leader, node_timeout, responding_nodes},
-        readiness::tolerated,
     },
     options::{
         args::{called, quoted},
