@@ -4,6 +4,9 @@
 //! Every node publishes its client URL when it starts, and an upgraded node lists the URL twice. This marker doesn't
 //! need a new command or field, so old and new nodes store the same state. It persists while the node is down, and a
 //! node that is downgraded clears it when it next starts.
+//!
+//! Nodes no longer connect to a release without the marker, but they must keep publishing it, because releases up to
+//! 0.12.2 look for it. The leader's checks stay as well, so that saved runs replay unchanged.
 
 use alloc::{string::String, vec};
 

@@ -104,8 +104,7 @@ pub(crate) async fn add(
 }
 
 /// Adds a member and then stores its role in a second step. This is the fallback for when a change can't carry a role,
-/// because the leader runs an older version or the cluster has a node n0. The member stays a learner until its role is
-/// stored.
+/// because the cluster has a node n0. The member stays a learner until its role is stored.
 async fn add_then_store_role(
     node: &NodeHandle,
     address: String,
@@ -268,10 +267,9 @@ async fn run_plan(
 /// queried, the members have no names or client URLs.
 ///
 /// If time allows, it first waits for this node to apply the change, so that the node lists the new members from now
-/// on. It also copies the learners' roles, which would otherwise happen a moment later.
+/// on.
 async fn list_after_change(node: &NodeHandle, configuration: &Configuration, budget: TimeBudget) -> MemberListResponse {
-    let refresh = async { node.catch_up().await.and(roles::copy_roles_to_flags(node).await) };
-    let _ = timeout(budget.max_response_delay(), refresh).await;
+    let _ = timeout(budget.max_response_delay(), node.catch_up()).await;
 
     let published = published_members(node).await.unwrap_or_default();
     MemberListResponse { members: to_etcd_members(configuration, &published.members), ..published }

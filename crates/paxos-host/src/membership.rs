@@ -93,7 +93,6 @@ impl MembershipTracker {
         if has_changed {
             self.active_version = version_of(active);
             self.voters = active.members.voters();
-            roster.apply_change([], NodeSet::EMPTY); // only notes that the membership has changed
 
             // Keep the stored addresses while the node replays changes that are no newer than they are.
             if active.members.number.max(self.roster_number) > self.stored_number {
@@ -159,16 +158,15 @@ impl MembershipTracker {
         }
     }
 
-    /// Checks the addresses and node versions for a change to `next`. If the change also needs test connections to the
-    /// members, returns the check that makes them.
+    /// Checks the addresses in a change to `next`. If the change also needs test connections to the members,
+    /// returns the check that makes them.
     ///
     /// # Errors
     ///
-    /// Fails if an address is unusable, or if some nodes may be too old to support membership changes.
+    /// Fails if an address is unusable.
     pub fn check_change<A: Address>(
         &self,
         next: &Members,
-        connected: NodeSet,
         roster: &Roster<A>,
     ) -> Result<Option<ReachabilityCheck>, Objection> {
         // Every address must be usable, because nodes read them all each time they start.
@@ -178,39 +176,7 @@ impl MembershipTracker {
             return Err(Objection::InvalidAddress(address.clone()));
         }
 
-        match self.version_objection(next, connected, roster) {
-            Some(objection) => Err(objection),
-            None => Ok(ReachabilityCheck::new(next, self.voters, roster)),
-        }
-    }
-
-    /// Returns an objection to the cluster's first change if some nodes may be too old to support it. Such nodes must
-    /// neither receive the change nor continue without it.
-    ///
-    /// A node that is down could be running any version, but it must not block the change, because it may be dead. It
-    /// is therefore enough that the upgraded nodes form a quorum. They reject an older node when it returns.
-    fn version_objection<A: Address>(
-        &self,
-        next: &Members,
-        connected: NodeSet,
-        roster: &Roster<A>,
-    ) -> Option<Objection> {
-        if next.number != 1 {
-            return None;
-        }
-        let quorums = self.founding_members.quorums;
-        let nodes_where_support_is = |is_supported| -> NodeSet {
-            quorums.members().iter().filter(|node| roster.supports_changes(*node) == Some(is_supported)).collect()
-        };
-
-        let outdated = nodes_where_support_is(false).intersection(connected);
-        if !outdated.is_empty() {
-            return Some(Objection::Version(outdated));
-        }
-
-        let upgraded = nodes_where_support_is(true);
-        let is_quorum = quorums.is_phase1(upgraded) && quorums.is_phase2(upgraded);
-        (!is_quorum).then(|| Objection::Version(quorums.members().difference(upgraded)))
+        Ok(ReachabilityCheck::new(next, self.voters, roster))
     }
 }
 

@@ -224,13 +224,6 @@ impl Calls {
     }
 }
 
-impl CallResults {
-    /// The results for a node of an older version, which can only report its connections.
-    pub fn without_calls(connected: NodeSet) -> Self {
-        Self { linked: connected, ..Self::default() }
-    }
-}
-
 impl CallOutcome {
     /// Returns why the call failed, or `None` if it reached `node`. `run_id` distinguishes the member from a node with
     /// the same ID in another cluster or in a copy of this one.

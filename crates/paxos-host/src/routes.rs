@@ -12,8 +12,8 @@
 //!
 //! Create a [`Roster`] each time the node starts. [`membership`](crate::membership) and the handshakes in
 //! [`peers`](crate::peers) update it. Connect to each of the [`Roster::peers`] at its [`Roster::addresses_to_try`].
-//! Close the connections to a peer [`REMOVAL_GRACE_PERIOD`] after it is [removed](Roster::removed), or immediately if
-//! it [is too old](Roster::is_too_old). See also [`CALLBACK_TIMEOUT`].
+//! Close the connections to a peer [`REMOVAL_GRACE_PERIOD`] after it is [removed](Roster::removed). See also
+//! [`CALLBACK_TIMEOUT`].
 
 use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
 use core::time::Duration;
@@ -36,14 +36,10 @@ pub struct Roster<A> {
     run_ids: BTreeMap<NodeId, u64>,
     /// The nodes that have been removed from the cluster.
     removed: NodeSet,
-    /// Whether the cluster has had a membership change.
-    members_have_changed: bool,
     /// The peers that have connected to this node since it started.
     callers: NodeSet,
     /// See [`Roster::call_first`]. Empty if no peer is preferred.
     preferred_peers: NodeSet,
-    /// Whether each peer supports membership changes, according to its last handshake.
-    supports_changes: BTreeMap<NodeId, bool>,
 }
 
 /// The part of a handshake that describes the sender's current run (the time between two restarts) and its address.
@@ -80,10 +76,8 @@ impl<A: Address> Roster<A> {
             routes: configured.into_iter().map(configured_route).collect(),
             run_ids: [(node, run_id)].into(),
             removed: NodeSet::EMPTY,
-            members_have_changed: false,
             callers: NodeSet::EMPTY,
             preferred_peers: NodeSet::EMPTY,
-            supports_changes: BTreeMap::new(),
         }
     }
 
@@ -93,13 +87,12 @@ impl<A: Address> Roster<A> {
     }
 
     /// Records a membership change, and stores the addresses of these `members` as the ones in the log. From now on,
-    /// this node rejects the `removed` nodes, and any node whose version doesn't support membership changes.
+    /// this node rejects the `removed` nodes.
     pub fn apply_change(&mut self, members: impl IntoIterator<Item = (NodeId, A)>, removed: NodeSet) {
         for (node, address) in members {
             set_if_changed(&mut self.route_mut(node).from_log, Some(address));
         }
         self.removed = self.removed.union(removed);
-        self.members_have_changed = true;
     }
 
     /// Replaces all the addresses from the log at once. A node that isn't in `members` is left without one.
@@ -216,17 +209,6 @@ impl<A: Address> Roster<A> {
         self.callers
     }
 
-    /// Whether `node` supports membership changes, according to its last handshake. `None` if there has been no
-    /// handshake with it since this node started.
-    pub fn supports_changes(&self, node: NodeId) -> Option<bool> {
-        if node == self.node { Some(true) } else { self.supports_changes.get(&node).copied() }
-    }
-
-    /// Whether the membership has changed and `peer` runs a version that doesn't support that.
-    pub fn is_too_old(&self, peer: NodeId) -> bool {
-        self.members_have_changed && self.supports_changes(peer) == Some(false)
-    }
-
     /// The nodes that have been removed, and are therefore rejected permanently.
     pub const fn removed(&self) -> NodeSet {
         self.removed
@@ -243,28 +225,12 @@ impl<A: Address> Roster<A> {
     }
 
     /// Checks a peer during the handshake. An error holds the reason for rejecting it.
-    pub(crate) fn check_peer(&self, peer: NodeId, supports_changes: bool) -> Result<(), String> {
-        if self.removed.contains(peer) {
-            Err(removal_message(peer))
-        } else if self.members_have_changed && !supports_changes {
-            Err(format!(
-                "the cluster's membership has changed, but {peer} runs a version that doesn't support membership \
-                 changes. Upgrade {peer}"
-            ))
-        } else {
-            Ok(())
-        }
+    pub(crate) fn check_peer(&self, peer: NodeId) -> Result<(), String> {
+        if self.removed.contains(peer) { Err(removal_message(peer)) } else { Ok(()) }
     }
 
-    /// Records the version support, the claimed address and the run ID that `peer` sent in a successful handshake.
-    pub(crate) fn on_handshake(
-        &mut self,
-        peer: NodeId,
-        supports_changes: bool,
-        address: Option<A>,
-        presence: Option<Presence>,
-    ) {
-        self.supports_changes.insert(peer, supports_changes);
+    /// Records the claimed address and the run ID that `peer` sent in a successful handshake.
+    pub(crate) fn on_handshake(&mut self, peer: NodeId, address: Option<A>, presence: Option<Presence>) {
         match presence {
             Some(Presence { run: run_id, .. }) => self.run_ids.insert(peer, run_id),
             None => self.run_ids.remove(&peer),
@@ -354,7 +320,7 @@ mod tests {
     fn addresses_are_tried_in_the_order_configured_claimed_logged() {
         let mut roster = roster("a", "given");
         for node in [N2, N3] {
-            roster.on_handshake(node, true, Some(address("hello")), None);
+            roster.on_handshake(node, Some(address("hello")), None);
         }
         assert_eq!(
             [N2, N3].map(|node| roster.addresses_to_try(node)),
@@ -362,7 +328,7 @@ mod tests {
         );
 
         // A node with a configured address is tried at its claimed one only once that is confirmed.
-        roster.on_handshake(N2, true, Some(address("hello")), Some(Presence { run: 1, is_confirmed: true }));
+        roster.on_handshake(N2, Some(address("hello")), Some(Presence { run: 1, is_confirmed: true }));
         assert_eq!(roster.addresses_to_try(N2), ["given", "hello", "b"].map(address));
         assert_eq!(roster.published_address(N2), Some(address("b")));
     }
@@ -382,17 +348,14 @@ mod tests {
     }
 
     #[test]
-    fn a_change_shuts_out_old_versions_and_a_removed_node_learns_of_its_removal() {
+    fn a_removed_node_learns_of_its_removal() {
         let [mut n1, mut n3] = [N1, N3].map(|node| Roster::<String>::new(node, BTreeMap::new(), 0));
-        assert_eq!(n1.check_peer(N2, false), Ok(()));
-
         n1.apply_change([], NodeSet::only(N3));
-        assert_eq!(n1.check_peer(N2, true), Ok(()));
-        n3.on_rejected(&n1.check_peer(N2, false).unwrap_err());
+        assert_eq!(n1.check_peer(N2), Ok(()));
         n3.on_rejected(&removal_message(N2));
         assert!(!n3.is_removed());
 
-        n3.on_rejected(&n1.check_peer(N3, true).unwrap_err());
+        n3.on_rejected(&n1.check_peer(N3).unwrap_err());
         assert!(n3.is_removed() && !n1.is_removed());
     }
 }

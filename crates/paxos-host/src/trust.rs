@@ -10,8 +10,6 @@
 //! 3. A client switches to another cluster only if the other cluster responds at more than half of the configured
 //!    addresses, as happens after a restore.
 //!
-//! Nodes up to version 0.3.0 don't send a cluster ID, so they are always trusted.
-//!
 //! A [`Survey`] collects the responses. A client then keeps a [`ClusterView`], while a [`tool`] keeps a single
 //! [`TrustedCluster`].
 
@@ -33,15 +31,15 @@ pub use self::{
 };
 use crate::cluster_id::ClusterId;
 
-/// The cluster ID that a node sent in its handshake, or `None` if the node's version predates cluster IDs.
+/// The cluster ID that a node sent in its handshake. It is empty if the node doesn't know its cluster yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ClusterClaim(pub Option<ClusterId>);
+pub struct ClusterClaim(pub ClusterId);
 
 /// The cluster that a client or tool has decided to trust.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TrustedCluster {
-    /// `None` if no node has sent a cluster ID.
-    id: Option<ClusterId>,
+    /// Empty if no node has sent any marks.
+    id: ClusterId,
     /// The IDs from the first survey if none of them had a majority, and otherwise empty. They may come from nodes that
     /// haven't connected to each other yet, or from different clusters.
     undecided_ids: Vec<ClusterId>,
@@ -117,15 +115,14 @@ impl TrustedCluster {
 
     /// Adopts the marks in `claim` if the trusted cluster has none yet.
     ///
-    /// Returns whether the client's sessions must end, because the node that sent `claim` may belong to a different
-    /// cluster than the nodes seen so far. If those nodes merely ran a version without cluster IDs, the cluster is
-    /// assumed to be the same.
+    /// Returns whether it did. The client's sessions must then end, because the node that sent `claim` may belong to a
+    /// different cluster than the nodes seen so far.
     fn adopt_first_marks(&mut self, claim: &ClusterClaim) -> bool {
-        if self.marks().is_some() || claim.marks().is_none() {
-            return false;
+        let has_first_marks = self.marks().is_none() && claim.marks().is_some();
+        if has_first_marks {
+            *self = Self::from_claim(claim);
         }
-        let previous = core::mem::replace(self, Self::from_claim(claim));
-        previous.id.is_some()
+        has_first_marks
     }
 
     /// Checks that a client may send its requests to the node that sent `claim`.
@@ -150,8 +147,9 @@ impl TrustedCluster {
     }
 
     fn check_for_role(&self, role: Role, claim: &ClusterClaim) -> Result<(), String> {
-        // Without IDs on both sides, there is nothing to compare.
-        let (Some(trusted_id), ClusterClaim(Some(claimed_id))) = (self.marks(), claim) else { return Ok(()) };
+        // Without marks, there is nothing to compare the claim with.
+        let Some(trusted_id) = self.marks() else { return Ok(()) };
+        let ClusterClaim(claimed_id) = claim;
 
         // Only one cluster can ever collect the marks of a majority of the undecided IDs. A client waits for that
         // cluster, so it never uses two.
@@ -175,9 +173,9 @@ impl TrustedCluster {
         }
     }
 
-    /// The cluster ID, unless it is missing or empty.
+    /// The cluster ID, unless it is empty.
     fn marks(&self) -> Option<&ClusterId> {
-        self.id.as_ref().filter(|id| !id.is_empty())
+        Some(&self.id).filter(|id| !id.is_empty())
     }
 
     /// Trusts the cluster that has the marks of all these `ids`.
@@ -186,7 +184,7 @@ impl TrustedCluster {
         for id in ids {
             merged.merge(id);
         }
-        Self::from_claim(&ClusterClaim(Some(merged)))
+        Self::from_claim(&ClusterClaim(merged))
     }
 }
 
@@ -198,9 +196,9 @@ enum Role {
 }
 
 impl ClusterClaim {
-    /// The cluster ID, unless it is missing or empty.
+    /// The cluster ID, unless it is empty.
     fn marks(&self) -> Option<&ClusterId> {
-        self.0.as_ref().filter(|id| !id.is_empty())
+        Some(&self.0).filter(|id| !id.is_empty())
     }
 }
 

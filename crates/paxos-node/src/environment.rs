@@ -131,8 +131,7 @@ pub trait Outbox<M> {
     fn send(&mut self, to: NodeSet, message: &M);
 
     /// Returns the nodes in `to` that can receive this joined message, which combines several others. The remaining
-    /// nodes are sent its [parts](Process::parts). The default is the empty set, because nodes that run an earlier
-    /// version don't understand joined messages.
+    /// nodes are sent its [parts](Process::parts). The default is the empty set, which is always safe.
     fn accept_joined(&mut self, to: NodeSet, message: &M) -> NodeSet {
         let _ = (to, message);
         NodeSet::EMPTY

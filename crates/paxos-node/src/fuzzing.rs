@@ -18,7 +18,7 @@ use crate::{
     Identity, Key, Leases, Stats,
     clients::Answer,
     http::Request,
-    link::{CallerHandshake, Channel, NodeContext, PeerVersions, ReadError, Role, SharedPasts},
+    link::{CallerHandshake, Channel, Fields, NodeContext, ReadError, Role, SharedPasts},
 };
 
 /// The result of feeding input bytes to one end of a connection.
@@ -50,7 +50,6 @@ where
         known_nodes: None,
         leases: Leases::default(),
         roster: None,
-        versions: PeerVersions::default(),
         pasts: SharedPasts::new(identity.node, None),
         stats: Stats::new([]),
     };
@@ -77,7 +76,8 @@ where
 /// If the operating system cannot provide random bytes. The contents of `bytes` never cause a panic.
 #[must_use]
 pub fn heard_by_client<R: DeserializeOwned>(key: Option<&Key>, bytes: &[u8], chunk_size: usize) -> Heard {
-    let handshake = CallerHandshake::new("ours", key, Role::Client, None).expect("the system provides random bytes");
+    let handshake =
+        CallerHandshake::new("ours", key, Role::Client, Fields::default()).expect("the system provides random bytes");
     run_reader(async |outcome| {
         let mut channel = Channel::new(join(ChunkedInput { bytes, chunk_size }, sink()));
         let (NodeId(node_number), _fields) = channel.initiate_handshake(&handshake).await?;

@@ -14,9 +14,7 @@
 //!    Until then the node cannot help to elect a leader, not even itself if it forms a quorum on its own.
 //!
 //! The lease duration is appended to the text that describes the members and quorums, as in
-//! `, with leases and --election from 200ms`. Nodes of this version ignore that suffix when they compare the text.
-//! Older versions don't, so they reject a node with different lease settings. That is necessary because they follow
-//! neither rule.
+//! `, with leases and --election from 200ms`. Nodes ignore that suffix when they compare the text.
 
 use std::{
     collections::BTreeMap,

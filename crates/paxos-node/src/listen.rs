@@ -160,13 +160,9 @@ impl Listener {
         }
 
         let result = match handshake_result {
-            Ok((
-                AdmittedCaller { hello: Hello { role: Role::Peer { id, membership, .. }, fields, .. }, .. },
-                channel,
-            )) => {
+            Ok((AdmittedCaller { hello: Hello { role: Role::Peer { id, membership, .. }, .. }, .. }, channel)) => {
                 let (_follower_guard, hold_until) = self.context.leases.register_peer(connection, &membership);
-                let wants_last_sync = fields.is_some_and(|fields| fields.wants_last_sync());
-                self.receive_messages(id, wants_last_sync, channel, hold_until).await
+                self.receive_messages(id, channel, hold_until).await
             }
             Ok((AdmittedCaller { hello: Hello { role, .. }, permit: _permit }, channel)) => {
                 let is_operator = role == Role::Operator;
@@ -275,16 +271,13 @@ impl Listener {
         Arc::clone(permits).try_acquire_owned().map_err(limit_error)
     }
 
-    /// Passes a peer's messages to the process until the peer disconnects, opens another connection or must be
-    /// disconnected after a membership change. Meanwhile, sends heartbeats so that the peer can detect a broken
-    /// connection.
+    /// Passes a peer's messages to the process until the peer disconnects, opens another connection or is removed from
+    /// the cluster. Meanwhile, sends heartbeats so that the peer can detect a broken connection.
     ///
-    /// No messages are read before `hold_until`. If `wants_last_sync` is set, pongs include the duration of the last
-    /// disk sync.
+    /// No messages are read before `hold_until`.
     async fn receive_messages(
         &self,
         peer: NodeId,
-        wants_last_sync: bool,
         channel: Channel<Stream>,
         hold_until: Option<Instant>,
     ) -> Result<(), ReadError> {
@@ -297,8 +290,7 @@ impl Listener {
         let Channel { mut stream, mut inbound, authenticator, .. } = channel;
         let (mut reader, mut writer) = stream.split();
         let ping_received = Notify::new();
-        let heartbeats =
-            self.send_heartbeats(peer, wants_last_sync, &ping_received, &mut writer, Outbound::new(authenticator));
+        let heartbeats = self.send_heartbeats(&ping_received, &mut writer, Outbound::new(authenticator));
 
         let on_received = |MessageSummary { count, bytes, past }| {
             self.context.pasts.record_peer_past(peer, past);
@@ -332,7 +324,7 @@ impl Listener {
             result = receiving => result,
             result = heartbeats => result,
             _ = replaced => return Ok(()),
-            () = self.context.wait_until_must_disconnect(peer) => return Ok(()),
+            () = self.context.wait_for_removal(peer) => return Ok(()),
         };
         self.recipient.peer_disconnected(peer);
         result
@@ -342,13 +334,10 @@ impl Listener {
     /// what it has stored) grows, an extra heartbeat reports it promptly.
     async fn send_heartbeats(
         &self,
-        peer: NodeId,
-        wants_last_sync: bool,
         ping_received: &Notify,
         writer: &mut &Stream,
         mut outbound: Outbound,
     ) -> Result<(), ReadError> {
-        let peer_supports_pasts = self.context.pasts.lock().peer_supports_pasts(peer);
         let mut reported_past = Past::NONE;
         let mut ticker = interval(self.heartbeat_interval);
         ticker.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -356,21 +345,17 @@ impl Listener {
         loop {
             select! {
                 _ = ticker.tick() => outbound.push_frame(&[]),
-                () = sleep(PAST_REPORT_INTERVAL), if peer_supports_pasts => {} // check below whether the past has grown
+                () = sleep(PAST_REPORT_INTERVAL) => {} // check below whether the past has grown
                 () = ping_received.notified() => {
                     let pong = Pong { sync: self.context.stats.pace().sync(), delay: self.message_delay };
-                    let result = if wants_last_sync {
-                        outbound.push(&(Past::NONE, pong, self.context.stats.last_sync()))
-                    } else {
-                        outbound.push(&(Past::NONE, pong))
-                    };
-                    result.expect("a pong fits into a frame");
+                    let last_sync = self.context.stats.last_sync();
+                    outbound.push(&(Past::NONE, pong, last_sync)).expect("a pong fits into a frame");
                     outbound.write_to(writer).await?; // flush now, because a `Past` must not share the pong's frame
                 }
             }
 
             let past = self.context.pasts.lock().proved_past();
-            if peer_supports_pasts && past != reported_past {
+            if past != reported_past {
                 reported_past = past;
                 outbound.push(&past).expect("a `Past` fits into a frame");
             }

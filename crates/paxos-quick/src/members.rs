@@ -29,8 +29,7 @@ mod show;
 /// nodes for a quorum. It is safe to interrupt a command and run it again.
 ///
 /// Without --to, the command writes the new membership to cluster.toml. If `paxos cluster` is running there, it starts
-/// any new nodes that belong on this machine. After the first membership change, versions 0.2.0 and earlier can no
-/// longer open the data.
+/// any new nodes that belong on this machine.
 #[derive(clap::Args)]
 #[command(after_help = format!("{}.\n\n{EXAMPLES_HELP}", needs_leader("Membership changes require a leader")), args_conflicts_with_subcommands = true)]
 pub(crate) struct Members {

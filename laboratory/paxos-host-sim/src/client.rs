@@ -64,7 +64,7 @@ impl Client {
 
     /// Creates the client through which a node without a log queries its leader.
     pub(crate) fn for_starting_node(world: &Rc<World>, node: &Node, machine: &str, addresses: Addresses) -> Self {
-        let stored_id = ClusterClaim(node.disk.borrow().id_files.cluster_id.clone());
+        let stored_id = ClusterClaim(node.disk.borrow().id_files.cluster_id.clone().unwrap_or_default());
 
         let mut client = Self::new(world, machine, addresses.clone());
         client.trusted_cluster = TrustedCluster::for_starting_node(node.id, &stored_id);

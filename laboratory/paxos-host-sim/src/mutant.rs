@@ -3,6 +3,7 @@
 
 use paxos_host::{
     change_gate::ChangeGate,
+    cluster_id::ClusterId,
     trust::{ClusterClaim, TrustedCluster, WriteAction},
 };
 use paxos_members::Members;
@@ -45,7 +46,7 @@ pub(crate) fn write_action(mutant: Option<Mutant>, correct_action: WriteAction) 
 /// With [`Mutant::ToolIgnoresClusterId`], makes a tool forget the ID of the cluster that it trusts.
 pub(crate) fn trusted_cluster(mutant: Option<Mutant>, correct_cluster: TrustedCluster) -> TrustedCluster {
     if mutant == Some(Mutant::ToolIgnoresClusterId) {
-        TrustedCluster::from_claim(&ClusterClaim(None))
+        TrustedCluster::from_claim(&ClusterClaim(ClusterId::default()))
     } else {
         correct_cluster
     }

@@ -196,7 +196,7 @@ impl Connections {
 impl Server {
     /// Returns the cluster ID that the node sends to a client in the handshake.
     pub(crate) fn cluster_claim(&self) -> ClusterClaim {
-        ClusterClaim(Some(self.memory.borrow().known_ids.cluster_id().clone()))
+        ClusterClaim(self.memory.borrow().known_ids.cluster_id().clone())
     }
 
     /// Whether `node` has been removed and its grace period is over, so that its connections are closed.

@@ -113,7 +113,7 @@ fn check_change_gate(world: &World, server: &Server, next_members: &Members) -> 
 /// Returns the objection to the change, if there is one.
 fn check_reachability(world: &World, leader: &Server, next_members: &Members) -> Option<Objection> {
     let Memory { membership_tracker, roster, misaddressed_nodes, connections, .. } = &*leader.memory.borrow();
-    let reachability_check = match membership_tracker.check_change(next_members, connections.peers(), roster) {
+    let reachability_check = match membership_tracker.check_change(next_members, roster) {
         Ok(Some(check)) => check,
         Ok(None) => return None,
         Err(objection) => return Some(objection),

@@ -4,13 +4,10 @@
 //!
 //! - Normally, the membership change that adds the member carries its role. See [`Roles`].
 //! - If the change can't carry a role, the call that made it stores a [`claim`] afterwards.
-//! - Older versions store a *flag* under the member's ID before they make the change.
+//! - Releases up to 0.12.2 store a *flag* under the member's ID. The oldest ones stored nothing else.
 //!
 //! Claims and flags are both [`Member`] entries that are *published*, which means written to the replicated store. Each
 //! node publishes its client URL in the same way.
-//!
-//! Every role is also copied to the flag, because older versions read nothing else, and because their leaders don't
-//! carry the roles over into the next change.
 
 use std::time::Duration;
 
@@ -43,7 +40,7 @@ pub(crate) async fn publish_and_promote(node: NodeHandle) {
             return Err(failure);
         }
 
-        // During a rolling upgrade, the last node to restart finds all the flags that older versions have left behind.
+        // After an upgrade, the store may hold flags that an older release has left behind.
         if has_started(id, &published_members(&node).await?.members) {
             clear_unused_flags(&node).await?;
         }
@@ -62,13 +59,12 @@ pub(crate) async fn publish_and_promote(node: NodeHandle) {
     }
 }
 
-/// Tries to promote every live learner that should vote. All nodes do this, because a learner that runs an older
-/// version checks only once whether it should vote.
+/// Tries to promote every live learner that should vote.
 async fn promote_learners(node: &NodeHandle, timeout: Duration) -> Result<(), Status> {
     let own_id = node.shared.running.id;
     let mut result = Ok(());
 
-    for learner in copy_roles_to_flags(node).await? {
+    for learner in promotable_learners(node).await? {
         let is_alive = learner == own_id
             || node.shared.running.client.members().await.map_err(change_error_status)?.alive.contains(learner);
         if is_alive {
@@ -87,25 +83,16 @@ async fn promote_learners(node: &NodeHandle, timeout: Duration) -> Result<(), St
     result
 }
 
-/// Updates each learner's flag to match its role. Returns the learners that have started and should vote.
-pub(super) async fn copy_roles_to_flags(node: &NodeHandle) -> Result<NodeSet, Status> {
+/// Returns the learners that have started and should vote.
+async fn promotable_learners(node: &NodeHandle) -> Result<NodeSet, Status> {
     let members = local_configuration(node).await?.members;
-    let mut promotable = NodeSet::EMPTY;
     if members.learners.is_empty() {
-        return Ok(promotable);
+        return Ok(NodeSet::EMPTY);
     }
 
     let published = published_members(node).await?.members;
-    for learner in members.learners {
-        let should_vote = should_vote(learner, &members, &published);
-        if should_vote != has_vote_flag(learner, &published) {
-            set_flag(node, learner, should_vote).await?;
-        }
-        if should_vote && has_started(learner, &published) {
-            promotable.insert(learner);
-        }
-    }
-    Ok(promotable)
+    let is_promotable = |id: &NodeId| should_vote(*id, &members, &published) && has_started(*id, &published);
+    Ok(members.learners.iter().filter(is_promotable).collect())
 }
 
 /// Clears the flags that abandoned calls have left on unused IDs. They would otherwise apply to a learner that
@@ -113,7 +100,7 @@ pub(super) async fn copy_roles_to_flags(node: &NodeHandle) -> Result<NodeSet, St
 pub(super) async fn clear_unused_flags(node: &NodeHandle) -> Result<(), Status> {
     let published = published_members(node).await?.members;
     for id in unused_flags(&local_configuration(node).await?, &published) {
-        set_flag(node, id, false).await?;
+        node.call::<Done>(Call::Publish(Member { id: id.0.into(), is_learner: true, ..Member::default() })).await?;
     }
     Ok(())
 }
@@ -125,11 +112,6 @@ pub(super) async fn claim(node: &NodeHandle, member: NodeId, should_vote: bool, 
     let name = format!("{} {call_id:x}", if should_vote { VOTE_PREFIX } else { "stay" });
     node.call::<Done>(Call::Publish(Member { id, name: name.clone(), ..Member::default() })).await?;
     Ok(published_members(node).await?.members.iter().any(|claim| claim.id == id && claim.name == name))
-}
-
-/// Publishes the flag for node `id`. It is stored, inverted, in the `is_learner` field.
-async fn set_flag(node: &NodeHandle, id: NodeId, should_vote: bool) -> Result<Done, Status> {
-    node.call(Call::Publish(Member { id: id.0.into(), is_learner: !should_vote, ..Member::default() })).await
 }
 
 /// Returns whether a learner should become a voter, according to its role, its claim or, failing those, its flag.
@@ -144,7 +126,8 @@ fn unused_flags(configuration: &Configuration, published: &[Member]) -> NodeSet 
     configuration.unused().iter().filter(|id| has_vote_flag(*id, published)).collect()
 }
 
-/// Returns whether the flag is set for node `id`, which means that the node should vote.
+/// Returns whether the flag is set for node `id`, which means that the node should vote. The flag is
+/// stored, inverted, in the `is_learner` field.
 fn has_vote_flag(id: NodeId, published: &[Member]) -> bool {
     published.iter().any(|member| member.id == u64::from(id.0) && !member.is_learner)
 }

@@ -5,7 +5,7 @@
 //! nor expiring leases can change it, and anything that is missing can still be loaded.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     fmt,
     hash::{BuildHasher as _, RandomState},
     io,
@@ -13,22 +13,16 @@ use std::{
 };
 
 use anyhow::{Context as _, anyhow, bail, ensure};
-use paxos_coordination::{
-    Call, Difference, Error, Load, Request, Restore, Store,
-    api::{Empty, HashKvRequest, HashKvResponse, LeaseLeasesResponse},
-    decode,
-};
+use paxos_coordination::{Call, Difference, Error, Load, Request, Restore, Store, api::Empty, decode};
 use paxos_kv::{
-    Failure, Found, Operation, Outcome, Query, Reply,
+    Failure, Found, Operation, Outcome, Reply,
     client::{self, Address, Client, Config},
 };
 use paxos_process::NodeId;
 use paxos_server::{
     backup::{Backup, BackupError},
     inspect::Operator,
-    lines::on_stderr,
 };
-use prost::Message;
 use tokio::runtime::{Builder, Runtime};
 
 use super::{DISARM_HELP, NEW_CLUSTER_HELP, format_count, format_keys_and_leases};
@@ -73,11 +67,9 @@ impl TargetCluster {
                     None => Ok(()),
                 };
             }
-            // A member runs an older version, which can't close its store.
+            // The leader knows of a member that last ran a release without these steps, and hasn't restarted since.
             Err(error) if matches!(error.downcast_ref(), Some(client::Error::Failed(Failure::Unreadable))) => {
-                on_stderr(OLD_NODES_WARNING);
-                self.load(content.clone())?;
-                return self.verify_by_hash(content);
+                bail!(OLD_MEMBER_ERROR)
             }
             result => result?,
         }
@@ -133,29 +125,6 @@ impl TargetCluster {
         Ok(backup.machine::<Store>()?.state().difference(content))
     }
 
-    /// Verifies a cluster that runs the first release, which can't send backups but keeps its store open. The store's
-    /// hash depends on the order in which the keys were loaded. That is the order in the file, because such a cluster
-    /// doesn't accept writes that are split into two commands.
-    fn verify_by_hash(&self, content: &Load) -> anyhow::Result<()> {
-        let mut expected_store = Store::default();
-        let hash_call = Call::Hash(HashKvRequest { revision: content.revision + 1 });
-        expected_store.apply(Call::Load(content.clone()), false)?;
-        let expected_hash = HashKvResponse::decode(&expected_store.read(&hash_call)?[..])?.hash;
-
-        let leases = self.read::<LeaseLeasesResponse>(Call::Leases(Empty {}))?.leases;
-        let leases: BTreeSet<_> = leases.into_iter().map(|lease| (lease.id, lease.ttl)).collect();
-        let has_all_leases = expected_store.leases().all(|(id, lease)| leases.contains(&(id, lease.ttl)));
-
-        ensure!(has_all_leases && self.read::<HashKvResponse>(hash_call)?.hash == expected_hash, Mismatch::Conflict);
-        Ok(())
-    }
-
-    /// Executes a read-only call on a node's own copy of the store, which may be stale.
-    fn read<T: Message + Default>(&self, call: Call) -> anyhow::Result<T> {
-        let query = Query::Custom { query: Request::new(0, call).encode_to_vec().into() };
-        Ok(decode(&Reply::Found(self.runtime.block_on(self.client.read_stale(query))?))?)
-    }
-
     /// Executes a write. The store responds with an empty value on success, and otherwise with an encoded error.
     fn execute(&self, command: Operation) -> anyhow::Result<()> {
         match self.runtime.block_on(self.client.execute(command))? {
@@ -205,6 +174,4 @@ impl std::error::Error for Mismatch {}
 
 /// How many times one run reloads missing keys and leases before it gives up.
 const MAX_RETRIES: usize = 2;
-const OLD_NODES_WARNING: &str = "warning: a node runs an older version, so this cluster will serve clients while the \
-    keys are loading, and will reuse the revision numbers that followed the backup\nhelp: for a safe restore, upgrade \
-    all nodes and use `restore --new-cluster`";
+const OLD_MEMBER_ERROR: &str = "a member last ran a release older than 0.6.0. Start every member with this release";

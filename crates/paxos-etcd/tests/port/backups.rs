@@ -10,6 +10,7 @@ use paxos_coordination::{
     },
 };
 use paxos_kv::{Found, Operation, Outcome, client::blocking::Client};
+use paxos_process::NodeId;
 use prost::Message as _;
 
 use crate::{
@@ -133,7 +134,7 @@ fn a_restore_fails_until_the_cluster_has_all_keys_and_leases() {
     assert_restore_prints(&incomplete_node, "finished, but the cluster is missing 1 key and 1 lease");
 
     // Wait until the node has published its client URL. Then publish a URL the way the first release did, which makes
-    // the node look outdated, and grant a lease that differs from the one in the backup.
+    // the node look outdated.
     let list_members =
         || read_response(&conflicting_node.start_call("/etcdserverpb.Cluster/MemberList", DEFAULT_HEADER, &Empty {}));
     wait_for_text(&conflicting_node.client_address.to_string(), || String::from_utf8_lossy(&list_members()).into());
@@ -141,7 +142,13 @@ fn a_restore_fails_until_the_cluster_has_all_keys_and_leases() {
         &conflicting_node,
         to_operation(Call::Publish(Member { id: 1, client_urls: vec!["n1".into()], ..Member::default() })),
     );
-    execute(&conflicting_node, to_operation(Call::Grant(LeaseGrantRequest { ttl: 9_000, id: 7 })));
+    assert_restore_prints(&conflicting_node, "a member last ran a release older than 0.6.0");
+
+    // An interrupted restore has loaded a key that isn't in the backup.
+    let kv = KeyValue { key: "other".into(), create_revision: 2, mod_revision: 2, version: 1, ..Default::default() };
+    execute(&conflicting_node, to_operation(Call::introduction(NodeId(1), "n1".into())));
+    execute(&conflicting_node, restore_steps.begin(2));
+    execute(&conflicting_node, to_operation(Call::Load(Load { revision: 2, leases: Vec::new(), kvs: vec![kv] })));
     assert_restore_prints(&conflicting_node, "it contains different keys or leases");
 }
 

@@ -63,25 +63,12 @@ fn clients_get_addresses_that_are_safe_to_use() {
 }
 
 #[test]
-fn changes_need_usable_addresses_and_the_first_needs_an_upgraded_quorum() {
-    let version_objection = |nodes| Err(Objection::Version(node_set(nodes)));
+fn changes_need_usable_addresses() {
+    let (tracker, roster) = start_node(0, "a b c");
+    let check = |log_addresses| tracker.check_change(&after_change(1, 3, log_addresses).members, &roster);
 
-    // `peer_support` says for n2 and n3, as far as they have completed a handshake, whether they support changes.
-    for (number, log_addresses, peer_support, connected, expected) in [
-        (1, "a b c", &[true][..], node_set(&[2]), Ok(None)),
-        (1, "a b c", &[true, false], node_set(&[2]), Ok(None)),
-        (1, "a b c", &[true, false], node_set(&[2, 3]), version_objection(&[3])),
-        (1, "a b c", &[], node_set(&[]), version_objection(&[2, 3])),
-        (2, "a b c", &[], node_set(&[]), Ok(None)),
-        (2, "a b 0.0.0.0:1", &[], node_set(&[]), Err(Objection::InvalidAddress("0.0.0.0:1".into()))),
-    ] {
-        let (tracker, mut roster) = start_node(0, "a b c");
-        for (id, supports_changes) in (2..).zip(peer_support) {
-            roster.on_handshake(NodeId(id), *supports_changes, None, None);
-        }
-
-        assert_eq!(tracker.check_change(&after_change(number, 3, log_addresses).members, connected, &roster), expected);
-    }
+    assert_eq!(check("a b c"), Ok(None));
+    assert_eq!(check("a b 0.0.0.0:1"), Err(Objection::InvalidAddress("0.0.0.0:1".into())));
 }
 
 /// Starts n1 with change number `stored_number` in its `members` file and these configured addresses.

@@ -34,7 +34,7 @@ pub struct DataIds {
 /// What a node has stored about one peer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct PeerEntry {
-    /// `None` if the peer runs a version without data IDs, or if its ID hasn't been stored yet.
+    /// `None` if the peer doesn't use data IDs, or if its ID hasn't been stored yet.
     pub(super) data_id: Option<DataId>,
     /// Whether the peer has stored this node's new ID. Only used if this node has lost its data.
     is_introduced: bool,
@@ -178,8 +178,8 @@ impl DataIds {
         let entry = self.peers.entry(peer).or_default();
         entry.knew_no_other_id = knew_no_other_id;
 
-        // Then check the peer's own ID. If it sends none, keep the stored one: an attacker who can modify the traffic
-        // can make the peer appear to run an old version, and without a cluster key any program can.
+        // Then check the peer's own ID. If it sends none, keep the stored one, because without a cluster key any
+        // program can pretend to be a peer that doesn't use data IDs.
         let Some(&Introduction { own: data_id, lost: reports_loss, receiver }) = introduction else { return Ok(()) };
         if entry.data_id.is_some_and(|stored_id| stored_id != data_id) {
             // A peer's ID may change only if the peer reports that it has lost its data.

@@ -32,16 +32,16 @@ pub struct Handshake<'a, A, D> {
     pub notices: Vec<Notice>,
 }
 
-/// The information that a node sends in its `Hello` message, or in its reply to one. Earlier versions omit some fields.
+/// The information that a node sends in its `Hello` message, or in its reply to one.
 #[derive(Clone, Debug)]
 pub struct HandshakeInfo<A> {
     /// The data IDs of both nodes, as far as the sender knows them.
     pub introduction: Option<Introduction>,
     /// The sender's cluster ID, which may be empty.
-    pub cluster_id: Option<ClusterId>,
+    pub cluster_id: ClusterId,
     /// What the sender knows about the stored state of both nodes.
     pub testimony: Option<Testimony>,
-    /// Whether the sender supports membership changes.
+    /// Whether the sender supports membership changes. Only releases up to 0.12.2 act on this.
     pub supports_membership_changes: bool,
     /// The sender's address. Only the caller sends it.
     pub address: Option<A>,
@@ -98,7 +98,7 @@ impl<A: Address, D: DataDirectory> Handshake<'_, A, D> {
         let known_ids = self.known_ids.as_deref();
         HandshakeInfo {
             introduction: known_ids.zip(peer).map(|(ids, peer)| ids.data_ids().introduction_for(peer)),
-            cluster_id: Some(known_ids.map(KnownIds::cluster_id).cloned().unwrap_or_default()),
+            cluster_id: known_ids.map(KnownIds::cluster_id).cloned().unwrap_or_default(),
             testimony: peer.map(|peer| self.pasts.testimony_for(peer)),
             supports_membership_changes: self.roster.is_some(),
             address: None,
@@ -179,7 +179,7 @@ impl<A: Address, D: DataDirectory> Handshake<'_, A, D> {
         // Check for removal only after the data IDs and the cluster ID. A node stops when it is told that it has been
         // removed, and that must not happen to a node from another cluster with the same name.
         if let Some(roster) = &self.roster {
-            roster.check_peer(peer, info.supports_membership_changes).map_err(HandshakeError::Rejected)?;
+            roster.check_peer(peer).map_err(HandshakeError::Rejected)?;
         }
 
         // An old copy at the peer is only logged. If this node has one, it rejects the connection.
@@ -194,7 +194,7 @@ impl<A: Address, D: DataDirectory> Handshake<'_, A, D> {
         }
 
         if let Some(roster) = &mut self.roster {
-            roster.on_handshake(peer, info.supports_membership_changes, info.usable_address().cloned(), info.presence);
+            roster.on_handshake(peer, info.usable_address().cloned(), info.presence);
         }
         Ok(())
     }

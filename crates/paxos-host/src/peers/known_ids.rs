@@ -55,8 +55,7 @@ pub(super) struct PeerContact {
     pub(super) peer: NodeId,
     /// `None` if the peer has no data IDs.
     pub(super) introduction: Option<Introduction>,
-    /// `None` if the peer runs a version without cluster IDs.
-    pub(super) cluster_id: Option<ClusterId>,
+    pub(super) cluster_id: ClusterId,
     /// Whether this node opened the connection.
     pub(super) is_outgoing: bool,
     /// Whether this node knows an address for the peer.
@@ -162,7 +161,8 @@ impl<D: DataDirectory> KnownIds<D> {
 
         let peer = contact.peer;
         let introduction = contact.introduction.as_ref();
-        if let Some(their_id) = contact.cluster_id.as_ref().filter(|their_id| self.cluster_id.contradicts(their_id)) {
+        let their_id = &contact.cluster_id;
+        if self.cluster_id.contradicts(their_id) {
             // If the data IDs also reveal a problem, report that instead, because its message is more precise.
             let data_id_check = self.data_ids.clone().check_peer(self.node, peer, introduction);
             let message = match data_id_check {
@@ -216,18 +216,14 @@ impl<D: DataDirectory> KnownIds<D> {
         }
 
         let knowledge_of_this_node = contact.introduction.as_ref().map(|introduction| introduction.receiver);
-        match (knowledge_of_this_node, &contact.cluster_id) {
+        if let Some(Knowledge::Known(stored_id)) = knowledge_of_this_node {
             // A caller that remembers other data waits until it has rejected a connection from this node.
-            (Some(Knowledge::Known(stored_id)), _) => {
-                stored_id != self.data_ids.own_id && !self.peers_with_other_id.contains(contact.peer)
-            }
-            // If two new nodes waited for each other, no cluster could ever form.
-            (_, Some(their_id)) => {
-                !self.cluster_id.shares_mark_with(their_id) && !has_only_own_marks(their_id, contact.peer)
-            }
-            // A caller without cluster IDs waits unless this node already knows it.
-            (_, None) => !self.data_ids.peers.contains_key(&contact.peer),
+            return stored_id != self.data_ids.own_id && !self.peers_with_other_id.contains(contact.peer);
         }
+
+        // If two new nodes waited for each other, no cluster could ever form.
+        let their_id = &contact.cluster_id;
+        !self.cluster_id.shares_mark_with(their_id) && !has_only_own_marks(their_id, contact.peer)
     }
 
     /// Notes a caller that has to wait, and returns the event to log, if any. Such a caller can reveal that this node
@@ -286,15 +282,8 @@ impl<D: DataDirectory> KnownIds<D> {
     /// Adds the marks of an accepted peer to this node's cluster ID.
     fn inherit_marks(&mut self, contact: &PeerContact) {
         let old_cluster_id = self.cluster_id.clone();
-        match (&contact.cluster_id, &contact.introduction) {
-            (Some(their_id), _) if contact.is_outgoing || self.cluster_id.shares_mark_with(their_id) => {
-                self.cluster_id.merge(their_id);
-            }
-            // The peer runs a version without cluster IDs, and will adopt this mark when it is upgraded.
-            (None, Some(introduction)) if contact.is_outgoing && !(introduction.lost && self.cluster_id.is_empty()) => {
-                self.cluster_id.add_mark(contact.peer, introduction.own);
-            }
-            _ => {}
+        if contact.is_outgoing || self.cluster_id.shares_mark_with(&contact.cluster_id) {
+            self.cluster_id.merge(&contact.cluster_id);
         }
 
         if self.cluster_id != old_cluster_id {
@@ -333,7 +322,7 @@ fn open_data_ids<D: DataDirectory>(
 }
 
 /// Loads the cluster ID, or derives it from the data IDs if none is stored. This gives matching IDs straight away to
-/// the nodes of a cluster that used to run an earlier version, even if they are upgraded at different times.
+/// the nodes of a cluster whose data directories were written by a release without cluster IDs.
 fn open_cluster_id<D: DataDirectory>(
     directory: &mut D,
     node: NodeId,

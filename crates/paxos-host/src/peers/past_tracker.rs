@@ -64,7 +64,7 @@ pub struct Testimony {
 }
 
 /// The [entries](Past::entry) in a [`Testimony`] as `(term, slot)` pairs: first the one in the sender's own past, then
-/// the one in what it has heard. They are sent in a separate handshake field, which earlier versions ignore.
+/// the one in what it has heard. They are sent in a separate handshake field.
 pub type TestimonyEntries = [Option<(u64, u64)>; 2];
 
 /// Which of the two nodes in a handshake have started without data, on a disk that the other node hasn't seen yet.
@@ -77,7 +77,7 @@ pub(super) struct NewDisks {
 /// What this node knows about one peer's past.
 #[derive(Clone, Copy, Debug, Default)]
 struct PeerPast {
-    /// The run ID in the peer's last testimony. `None` if its version doesn't send testimonies.
+    /// The run ID in the peer's last testimony. `None` if its last handshake had none.
     run_id: Option<u64>,
     /// What the peer's messages and heartbeats have proved.
     heard_past: Past,
@@ -127,11 +127,6 @@ impl PastTracker {
         *heard_past = heard_past.merge(past).merge(newest_entry);
     }
 
-    /// Whether `peer` runs a version that can read heartbeats containing a past.
-    pub fn peer_supports_pasts(&self, peer: NodeId) -> bool {
-        self.peers.get(&peer).is_some_and(|peer| peer.run_id.is_some())
-    }
-
     /// Records that the process itself has discovered that part of its past is missing. Pass the returned reason to
     /// [`mark_old_copy`](super::KnownIds::mark_old_copy).
     pub fn on_missing_past(&mut self, missing: MissingPast) -> &str {
@@ -157,7 +152,7 @@ impl PastTracker {
     }
 
     /// Checks the testimony of a peer that has authenticated itself and belongs to this cluster. The testimony is
-    /// `None` if the peer's version doesn't send one. Whatever either node knows about a disk that the other has since
+    /// `None` if the peer's `Hello` had no room for it. Whatever either node knows about a disk that the other has since
     /// lost is ignored.
     ///
     /// Returns what the peer is missing, if anything. An error explains that this node has an old copy of its data.
@@ -245,7 +240,7 @@ impl PeerPast {
         let run_id = testimony.map(|testimony| testimony.run);
         let is_new_run = mem::replace(&mut self.run_id, run_id) != run_id;
 
-        // Forget what was heard if the peer has lost its disk, or if its version couldn't report such a loss.
+        // Forget what was heard if the peer has lost its disk, or if it had no room to report such a loss.
         let Some(Testimony { own: peer_past, has_met: has_contacted_peers, .. }) =
             testimony.filter(|testimony| testimony.own != Past::ALL)
         else {

@@ -119,7 +119,7 @@ fn a_misaddressed_node_responds_only_at_its_claimed_address() {
 fn leader_roster(claimed_address: &str) -> Roster<String> {
     let mut roster = Roster::new(N1, address_map("a b c"), 1);
     roster.set_log_addresses(&address_map("a b c"));
-    roster.on_handshake(N3, true, Some(claimed_address.into()), Some(Presence { run: 3, is_confirmed: false }));
+    roster.on_handshake(N3, Some(claimed_address.into()), Some(Presence { run: 3, is_confirmed: false }));
     roster
 }
 

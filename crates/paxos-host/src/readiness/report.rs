@@ -36,8 +36,7 @@ pub struct Readiness {
     /// The staleness of the node's state: the time since it last had all the slots that were reported to it as chosen.
     /// `None` if that hasn't happened since it started, and always `None` for CASPaxos.
     pub age: Option<Duration>,
-    /// The node's uptime. `None` if its version is too old to report times, or if its leader's measurement contradicts
-    /// them.
+    /// The node's uptime. `None` if its leader's measurement contradicts the times in this report.
     pub running: Option<Duration>,
     /// The time since the node last wrote to its log before its current run.
     pub last_write: Option<Duration>,
@@ -83,24 +82,6 @@ pub enum Obstacle {
 }
 
 impl Readiness {
-    /// Creates the report of a node that hasn't measured anything.
-    #[doc(hidden)]
-    pub const fn unmeasured(node: NodeId) -> Self {
-        Self {
-            node,
-            leader: None,
-            obstacle: Some(Obstacle::Unmeasured),
-            applied: Slot(0),
-            unconfirmed: 0,
-            age: None,
-            running: None,
-            last_write: None,
-            members: None,
-            connected: NodeSet::EMPTY,
-            followers: BTreeMap::new(),
-        }
-    }
-
     /// If this node is the leader, marks only itself and the nodes that can vote as alive in `report`.
     #[doc(hidden)]
     pub fn set_alive(&self, report: &mut Report) {

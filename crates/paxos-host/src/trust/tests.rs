@@ -16,7 +16,7 @@ use super::*;
 ///
 /// - `a12` has the marks of n1 and n2 in cluster A.
 /// - `A123` has the marks that n1 to n3 got from backup A, and `A123+a12` has both kinds.
-/// - `a` has no marks, and `old` doesn't send a cluster ID at all.
+/// - `a` has no marks.
 fn parse_claim(text: &str) -> ClusterClaim {
     let mut id = ClusterId::default();
     for part in text.split('+').map(str::as_bytes) {
@@ -27,7 +27,7 @@ fn parse_claim(text: &str) -> ClusterClaim {
             id.merge(&ClusterId::with_shared_mark(NodeSet::only(NodeId(digit - b'0')), mark));
         }
     }
-    ClusterClaim((text != "old").then_some(id))
+    ClusterClaim(id)
 }
 
 fn parse_claims(text: &str) -> Vec<ClusterClaim> {
@@ -49,8 +49,8 @@ fn a_new_client_trusts_the_majority_in_any_order() {
         ("a123 b456", None),
         ("a123 b123 c123", None),
         ("a a a123", Some("a123")),
-        ("old old a123", Some("a123")),
-        ("old", Some("old")),
+        ("a a a123", Some("a123")),
+        ("a", Some("a")),
         ("A123+a1 A123+a2", Some("A123+a12")),
         ("A123+a123 A123+a123 A123+b123", Some("A123+a123")),
     ] {
@@ -87,7 +87,7 @@ fn without_a_common_mark_a_client_waits_until_a_majority_has_connected() {
 #[test]
 fn a_client_waits_until_a_majority_of_addresses_agrees() {
     for (responses, expected) in
-        [("a123", false), ("a123 b123", false), ("a a123", false), ("a123 a12", true), ("old old", true)]
+        [("a123", false), ("a123 b123", false), ("a a123", false), ("a123 a12", true), ("a a", true)]
     {
         assert_eq!(TrustedCluster::is_decided(&parse_claims(responses), 3), expected, "{responses}");
     }
@@ -112,8 +112,6 @@ fn a_node_is_accepted_only_if_it_may_belong_to_the_trusted_cluster() {
         ("A123+a123", "A123", true, true),
         ("A123+a123", "a123", true, true),
         ("a123", "b", false, true),
-        ("a123", "old", true, true),
-        ("old", "a123", true, true),
         ("a", "a123", true, true),
     ] {
         let trusted = trusted_cluster(trusted_marks);
@@ -145,13 +143,10 @@ fn a_replacement_cluster_needs_a_majority_of_the_addresses() {
 }
 
 #[test]
-fn adopting_the_first_marks_ends_sessions_except_after_an_upgrade() {
-    for (marks_before, node_marks, marks_after, ends_sessions) in [
-        ("a", "b123", "b123", true),
-        ("old", "a123", "a123", false),
-        ("a1", "a12", "a1", false),
-        ("a", "a", "a", false),
-    ] {
+fn adopting_the_first_marks_ends_sessions() {
+    for (marks_before, node_marks, marks_after, ends_sessions) in
+        [("a", "b123", "b123", true), ("a1", "a12", "a1", false), ("a", "a", "a", false)]
+    {
         let mut trusted = trusted_cluster(marks_before);
         assert_eq!(
             (trusted.adopt_first_marks(&parse_claim(node_marks)), trusted),

@@ -32,7 +32,6 @@ use super::{
     failures::FailureKind,
     survey::{ConnectTimeouts, Connector, Handshakes, NodeConnection, PendingHandshake},
 };
-use crate::Ask;
 
 /// The connections to the nodes of a cluster.
 pub(super) struct Connections {
@@ -77,8 +76,6 @@ struct ConnectionState {
     failure_count: u64,
     last_failure_reason: String,
     last_failure_kind: FailureKind,
-    /// Whether the node supports membership requests. `None` if this hasn't been tested since the client connected.
-    supports_membership: Option<bool>,
 }
 
 impl Connections {
@@ -122,28 +119,6 @@ impl Connections {
         let mut cluster = self.lock();
         cluster.view.update_members(report, era);
         cluster.update_entries();
-    }
-
-    /// Tests whether a node supports membership requests. Older versions close the connection when they receive one, so
-    /// the test uses a separate connection to avoid disturbing other callers.
-    pub(super) async fn supports_membership(&self, node: NodeId, deadline: Instant) -> Result<bool, ClientError> {
-        let entry = self.entry(node)?;
-        if let Some(is_supported) = entry.lock().supports_membership {
-            return Ok(is_supported);
-        }
-
-        let timeouts = ConnectTimeouts {
-            per_node: deadline.saturating_duration_since(Instant::now()),
-            operation_deadline: deadline,
-        };
-        let connection = self.connect(node, &entry, timeouts).await?;
-        let is_supported = match timeout_at(deadline, connection.ask(&Ask::Members)).await {
-            Ok(Err(ClientError::Dismissed(_))) => false, // the node closed the connection
-            response => response.map_err(|_| ClientError::TimedOut)?.map(|_| true)?,
-        };
-
-        entry.lock().supports_membership = Some(is_supported);
-        Ok(is_supported)
     }
 
     /// Returns the connection to a node and its era, connecting first if there is no open connection.
@@ -204,10 +179,7 @@ impl Connections {
         let mut state = entry.lock();
         state.last_attempt_failed = result.is_err();
         match &result {
-            Ok(connection) => {
-                state.connection = Some(connection.clone());
-                state.supports_membership = None;
-            }
+            Ok(connection) => state.connection = Some(connection.clone()),
             Err(ClientError::TimedOut) => {} // not recorded, because other callers may have more time
             Err(error) => {
                 state.failure_count += 1;

@@ -18,7 +18,6 @@ use paxos_host::{
     leader_search::LeaderSearch,
     trust::{CLUSTER_REPLACED_ERROR, Era, WriteAction},
 };
-use paxos_members::Objection;
 use paxos_node::{Address, ClientError, Connection, Mismatch};
 use paxos_process::{NodeId, NodeSet};
 use tokio::{
@@ -369,18 +368,7 @@ impl Router {
         request: &Ask,
         deadline: Instant,
     ) -> Result<Reply, FailedAttempt> {
-        let not_sent = |error| FailedAttempt::from_error(&error, false);
         let connection = link.connection();
-
-        // A node that reports its incarnation number in the handshake supports membership requests. Skip the test for
-        // such a node, because it would cost another handshake.
-        if matches!(request, Ask::Members | Ask::Change(_) | Ask::Founding)
-            && connection.is_some_and(|connection| connection.fingerprint().run().is_none())
-            && !self.connections.supports_membership(node, deadline).await.map_err(not_sent)?
-        {
-            return Ok(Reply::Objection(Objection::Version(NodeSet::only(node))));
-        }
-
         let receive_count_before = connection.map(Connection::heard);
         let reply = match timeout_at(deadline, link.send(request)).await {
             Ok(result) => result.map_err(|error| FailedAttempt::from_error(&error, error.is_unknown()))?,

@@ -18,8 +18,8 @@ use super::batch::Answer;
 use crate::{
     ClientError, Fingerprint, Key,
     link::{
-        Admission, BlockingStream, CallerHandshake, Fields, Inbound, Outbound, Role, is_tls_error,
-        is_version_rejection, remembered_host,
+        Admission, BlockingStream, CallerHandshake, Challenge, Fields, Inbound, Outbound, Role, is_tls_error,
+        remembered_host,
     },
 };
 
@@ -70,8 +70,7 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
         Self::connect_as(&Role::Operator, address, cluster, key, deadline)
     }
 
-    /// Connects in the given role. Falls back to the previous handshake version if the node is older, and to plaintext
-    /// if TLS fails and `key` allows that.
+    /// Connects in the given role. Falls back to plaintext if TLS fails and `key` allows that.
     fn connect_as(
         role: &Role,
         address: SocketAddr,
@@ -82,15 +81,8 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
         // Look the name up only once, because another thread may resolve a different name to this address meanwhile.
         let host = remembered_host(address);
         let try_connect = |key| {
-            let open = |fields| {
-                let caller = CallerHandshake::new(cluster, key, role.clone(), fields)?;
-                Self::open_and_handshake(&caller, address, &host, key, deadline)
-            };
-            // The current handshake version sends a list of fields, and the previous one sends none.
-            let client = match open(Some(Fields::default())) {
-                Err(ClientError::Refused(reason)) if is_version_rejection(&reason) => open(None),
-                result => result,
-            }?;
+            let caller = CallerHandshake::new(cluster, key, role.clone(), Fields::default())?;
+            let client = Self::open_and_handshake(&caller, address, &host, key, deadline)?;
             Key::check_binding(key, *role == Role::Operator, &client.fingerprint).map(|()| client)
         };
 
@@ -120,7 +112,7 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
         write_all(&mut stream, caller.hello_frame(), deadline)?;
         let reply = loop {
             if let Some(payload) = inbound.next_payload()? {
-                break caller.decode_reply(payload)?;
+                break Challenge::decode(payload)?;
             }
             read_more(&mut stream, &mut inbound, deadline)?;
         };
@@ -134,7 +126,7 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
 
         inbound.finish_handshake(outcome.incoming);
         let outbound = Outbound::new(outcome.outgoing);
-        let fingerprint = Fields::fingerprint(outcome.fields.as_ref());
+        let fingerprint = outcome.fields.fingerprint();
         Ok(Self {
             stream,
             inbound,

@@ -33,7 +33,7 @@ use crate::{
     Address, ClientError, Fingerprint, Key,
     link::{
         CallerHandshake, Channel, Fields, MAX_VALUE_BYTES, Outbound, Role, Stream, host_part, is_tls_error,
-        is_version_rejection, more_useful_error, remembered_host, with_deadlines,
+        more_useful_error, remembered_host, with_deadlines,
     },
 };
 
@@ -125,8 +125,7 @@ impl<Q: Serialize, O: DeserializeOwned + Send + 'static> Connection<Q, O> {
         }
     }
 
-    /// Opens a connection and performs the handshake, falling back to the previous handshake version if the node is
-    /// older.
+    /// Opens a connection and performs the handshake.
     async fn try_connect(
         address: SocketAddr,
         host: &str,
@@ -134,29 +133,22 @@ impl<Q: Serialize, O: DeserializeOwned + Send + 'static> Connection<Q, O> {
         key: Option<&Key>,
         deadline: Instant,
     ) -> Result<Self, ClientError> {
-        let open = |fields| async move {
+        let connecting = async move {
             let stream = TcpStream::connect(address).await.map_err(ClientError::Unreachable)?;
             stream.set_nodelay(true)?;
             let is_peer = false;
             let stream = Stream::connect(stream, host, key, is_peer).await;
             let mut channel = Channel::new(stream.map_err(|error| ClientError::from_handshake_error(error.into()))?);
 
-            let caller = CallerHandshake::new(cluster, key, Role::Client, fields)?;
+            let caller = CallerHandshake::new(cluster, key, Role::Client, Fields::default())?;
             let (node, fields) =
                 channel.initiate_handshake(&caller).await.map_err(ClientError::from_handshake_error)?;
-            let fingerprint = Fields::fingerprint(fields.as_ref());
+            let fingerprint = fields.fingerprint();
             let is_operator = false;
             Key::check_binding(key, is_operator, &fingerprint)?;
             Ok(Self::start(channel, node, fingerprint))
         };
 
-        // The current handshake version sends a list of fields, and the previous one sends none.
-        let connecting = async {
-            match open(Some(Fields::default())).await {
-                Err(ClientError::Refused(reason)) if is_version_rejection(&reason) => open(None).await,
-                result => result,
-            }
-        };
         timeout_at(deadline.into(), connecting).await.map_err(|_| ClientError::TimedOut)?
     }
 

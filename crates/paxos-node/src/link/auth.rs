@@ -28,25 +28,17 @@
 //!
 //! # Negotiating the algorithm
 //!
-//! Older versions authenticate their frames without encrypting them. Versions up to 0.12.2 use these tags:
+//! Releases up to 0.12.2 authenticate their frames without encrypting them, using these tags:
 //!
 //! ```text
 //! key of a direction  = the first 16 bytes of HMAC(secret, "paxos gcm-siv caller" or "paxos gcm-siv node")
 //! tag of frame n      = AES-GCM-SIV(key of the direction, nonce n, no plaintext, the payload as associated data)
 //! ```
 //!
-//! Versions up to commit 90241f6b support only HMAC-SHA256 tags:
-//!
-//! ```text
-//! key of a direction  = HMAC(secret, "paxos frames caller" or "paxos frames node")
-//! tag of frame n      = the first 16 bytes of HMAC(key of the direction, n as u64 LE │ payload)
-//! ```
-//!
 //! An end offers AES-GCM-SIV tags by starting its nonce with [`GCM_SIV_OFFER`], and encryption by continuing with
-//! [`ENCRYPTION_OFFER`]. The connection uses the best algorithm that both ends offer. Because the nonces are part of
-//! the transcript, an attacker can't remove an offer. A field in the `Hello` wouldn't be enough, because anyone can
-//! make a client retry with version 7, which has no fields. TLS 1.3 marks its nonce for the same reason (RFC 8446,
-//! §4.1.3).
+//! [`ENCRYPTION_OFFER`]. A connection is encrypted if both ends offer it. Because the nonces are part of the
+//! transcript, an attacker can't remove an offer. TLS 1.3 marks its nonce for the same reason (RFC 8446, §4.1.3). A
+//! caller that offers neither runs an unsupported release, and `hello.rs` rejects it.
 //!
 //! The table shows the time to compute a tag, in µs, on an x86 CPU with AVX2. All the libraries are pure Rust.
 //!
@@ -156,20 +148,15 @@ impl Secret {
     /// This end always offers every algorithm, so the other end's nonce determines the algorithm.
     pub(crate) fn authenticators(&self, own_side: Side, remote_nonce: &Nonce) -> (Authenticator, Authenticator) {
         let authenticator_for_sender = |side: Side| {
-            let derive_key =
-                |purpose| -> [u8; KEY_BYTES] { self.labelled_mac(purpose, side).finalize().into_bytes().into() };
             let aes_key = |purpose| {
-                let key = *derive_key(purpose).first_chunk().expect("a derived key is 32 bytes long");
-                Box::new(TagKey::new(key))
+                let derived_key: [u8; KEY_BYTES] = self.labelled_mac(purpose, side).finalize().into_bytes().into();
+                Box::new(TagKey::new(*derived_key.first_chunk().expect("a derived key is 32 bytes long")))
             };
 
-            let algorithm = match remote_nonce.strip_prefix(GCM_SIV_OFFER) {
-                Some(rest) if rest.starts_with(ENCRYPTION_OFFER) => Algorithm::Encryption(aes_key("paxos encryption")),
-                Some(_) => Algorithm::GcmSivTags(aes_key("paxos gcm-siv")),
-                None => {
-                    let key = derive_key("paxos frames");
-                    Algorithm::HmacTags(Box::new(Hmac::new_from_slice(&key).expect("HMAC takes a key of any length")))
-                }
+            let algorithm = if remote_nonce[GCM_SIV_OFFER.len()..].starts_with(ENCRYPTION_OFFER) {
+                Algorithm::Encryption(aes_key("paxos encryption"))
+            } else {
+                Algorithm::GcmSivTags(aes_key("paxos gcm-siv"))
             };
             Authenticator { algorithm: Some(algorithm), next_frame_number: 0 }
         };
@@ -236,25 +223,19 @@ impl Authenticator {
     }
 }
 
-/// The algorithm that protects frames, together with the key for one direction. The two that don't encrypt are used
-/// when the other end runs an older version.
+/// The algorithm that protects frames, together with the key for one direction.
 enum Algorithm {
     Encryption(Box<TagKey>),
+    /// Authenticates without encrypting, because the other end runs release 0.12.2 or earlier.
     GcmSivTags(Box<TagKey>),
-    HmacTags(Box<Hmac<Sha256>>),
 }
 
 impl Algorithm {
-    /// Encrypts a frame's payload, if the algorithm does that, and returns its tag. An HMAC is truncated to
-    /// [`TAG_BYTES`].
+    /// Encrypts a frame's payload, if the algorithm does that, and returns its tag.
     fn seal(&self, frame_number: u64, payload: &mut [u8]) -> [u8; TAG_BYTES] {
         match self {
             Self::Encryption(key) => key.encrypt(frame_number, payload),
             Self::GcmSivTags(key) => key.tag(frame_number, payload),
-            Self::HmacTags(key) => {
-                let hmac = frame_hmac(key, frame_number, payload).finalize().into_bytes();
-                *hmac.first_chunk().expect("an HMAC is longer than a tag")
-            }
         }
     }
 
@@ -263,21 +244,16 @@ impl Algorithm {
         match self {
             Self::Encryption(key) => key.decrypt(frame_number, payload, tag),
             Self::GcmSivTags(key) => key.is_valid(frame_number, payload, tag),
-            Self::HmacTags(key) => frame_hmac(key, frame_number, payload).verify_truncated_left(&tag).is_ok(),
         }
     }
 }
 
-fn frame_hmac(key: &Hmac<Sha256>, frame_number: u64, payload: &[u8]) -> Hmac<Sha256> {
-    key.clone().chain_update(frame_number.to_le_bytes()).chain_update(payload)
-}
-
 /// The length of an authentication tag. 128 bits are too many for an attacker to guess.
 pub(crate) const TAG_BYTES: usize = 16;
-/// The prefix of a nonce that offers AES-GCM-SIV. Older versions use fully random nonces, which start with this prefix
-/// by chance in one of 2⁶⁴ handshakes. Such a connection fails on its first frame, and the caller reconnects.
+/// The prefix of a nonce that offers AES-GCM-SIV. Releases up to 0.12.2 use other tags if it is missing.
 pub(super) const GCM_SIV_OFFER: &[u8; 8] = b"GCM-SIV1";
-/// The next bytes of a nonce that also offers encryption. The same chance applies.
+/// The next bytes of a nonce that also offers encryption. Releases up to 0.12.2 have random bytes here, which match
+/// by chance in one of 2⁶⁴ handshakes. Such a connection fails on its first frame, and the caller reconnects.
 pub(super) const ENCRYPTION_OFFER: &[u8; 8] = b"ENCRYPT1";
 
 #[cfg(test)]
@@ -311,9 +287,9 @@ mod tests {
         assert!(!shifted_boundary.is_valid_proof(Side::Caller, &proof));
     }
 
-    /// Returns a nonce from the current version and two from older versions, which select the three algorithms.
-    fn remote_nonces() -> [Nonce; 3] {
-        [new_nonce().unwrap(), *b"GCM-SIV1 and 24 bytes of a nonce", [7; KEY_BYTES]]
+    /// Returns a nonce from the current version and one from an older version, which select the two algorithms.
+    fn remote_nonces() -> [Nonce; 2] {
+        [new_nonce().unwrap(), *b"GCM-SIV1 and 24 bytes of a nonce"]
     }
 
     #[test]
@@ -377,13 +353,10 @@ mod tests {
     /// Older versions expect these exact tags. They were computed with OpenSSL from the formulas in the module
     /// documentation.
     #[test]
-    fn the_older_algorithms_produce_the_expected_tags() {
-        let [gcm_siv_tags, hmac_tags] = [*b"GCM-SIV1 and 24 bytes of a nonce", [7; KEY_BYTES]].map(|remote_nonce| {
-            let (mut outgoing, _) = secret(1, "hello").authenticators(Side::Caller, &remote_nonce);
-            [(); 2].map(|()| u128::from_be_bytes(*sealed(&mut outgoing, b"a vote").last_chunk().unwrap()))
-        });
+    fn an_older_end_gets_the_expected_tags() {
+        let (mut outgoing, _) = secret(1, "hello").authenticators(Side::Caller, b"GCM-SIV1 and 24 bytes of a nonce");
+        let tags = [(); 2].map(|()| u128::from_be_bytes(*sealed(&mut outgoing, b"a vote").last_chunk().unwrap()));
 
-        assert_eq!(gcm_siv_tags, [0x58f6ea540a04a91795814f555a1b5e23, 0x4c7b50faa299ce6b2f984b256f2f4cef]);
-        assert_eq!(hmac_tags, [0x123fe62d74f7a9de39d255b2a08140fe, 0x5fb45fa173af9f71ddcbbc409d29e804]);
+        assert_eq!(tags, [0x58f6ea540a04a91795814f555a1b5e23, 0x4c7b50faa299ce6b2f984b256f2f4cef]);
     }
 }

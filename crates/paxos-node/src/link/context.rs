@@ -17,7 +17,6 @@ use super::{
     key::Key,
     pasts::SharedPasts,
     roster::{Access, Roster},
-    versions::PeerVersions,
 };
 use crate::{
     Leases, Stats,
@@ -35,8 +34,6 @@ pub(crate) struct NodeContext {
     pub(crate) leases: Leases,
     /// The peers and their addresses, or `None` if the cluster doesn't support membership changes.
     pub(crate) roster: Option<Roster>,
-    /// The handshake version that each peer last used.
-    pub(crate) versions: PeerVersions,
     /// Summaries of what this node and its peers have stored, which reveal a node with an old copy of its data.
     pub(crate) pasts: SharedPasts,
     pub(crate) stats: Stats,
@@ -54,17 +51,15 @@ impl NodeContext {
             return hello.check_cluster(&self.identity).map(drop);
         };
 
-        let info = Fields::decode_info(hello.fields.as_ref())?;
+        let info = hello.fields.decode_info()?;
         self.update_state(|handshake| handshake.admit(caller, expected_node, &info, initial_peers))?;
-        self.versions.record_handshake(caller.node, hello.fields.is_some());
         Ok(())
     }
 
     /// Checks the reply of a peer that has proved that it holds the key and has admitted this node.
-    pub(crate) fn check_peer_reply(&self, peer: NodeId, fields: Option<&Fields>) -> Result<(), ReadError> {
-        let info = Fields::decode_info(fields)?;
+    pub(crate) fn check_peer_reply(&self, peer: NodeId, fields: &Fields) -> Result<(), ReadError> {
+        let info = fields.decode_info()?;
         self.update_state(|handshake| handshake.on_admitted(peer, &info))?;
-        self.versions.record_handshake(peer, fields.is_some());
         Ok(())
     }
 
@@ -116,11 +111,11 @@ impl NodeContext {
         result
     }
 
-    /// Waits until a membership change requires the connections with `peer` to be closed. Without a roster, this never
+    /// Waits until `peer` has been removed, so that its connections must be closed. Without a roster, this never
     /// returns.
-    pub(crate) async fn wait_until_must_disconnect(&self, peer: NodeId) {
+    pub(crate) async fn wait_for_removal(&self, peer: NodeId) {
         match &self.roster {
-            Some(roster) => roster.wait_until_must_disconnect(peer).await,
+            Some(roster) => roster.wait_for_removal(peer).await,
             None => pending().await,
         }
     }

@@ -7,12 +7,11 @@ use paxos_host::{cluster_id::ClusterId, trust::ClusterClaim};
 
 use crate::store::cluster_file;
 
-/// The identifying information that a node sends to a client in the handshake. It is empty if the node runs an older
-/// version.
+/// The identifying information that a node sends to a client in the handshake.
 #[derive(Clone, Debug, Default)]
 pub struct Fingerprint {
-    /// `None` if the node's version doesn't support cluster IDs.
-    pub(super) cluster_id: Option<ClusterId>,
+    /// Empty if the node doesn't know its cluster yet.
+    pub(super) cluster_id: ClusterId,
     /// The node's [incarnation number](Self::run).
     pub(super) incarnation: Option<u64>,
 }
@@ -22,7 +21,7 @@ impl Fingerprint {
     /// directory has no valid cluster ID.
     #[must_use]
     pub fn of_directory(directory: &Path) -> Self {
-        Self { cluster_id: cluster_file::read(directory).ok().flatten(), incarnation: None }
+        Self { cluster_id: cluster_file::read(directory).ok().flatten().unwrap_or_default(), incarnation: None }
     }
 
     /// Whether the two nodes definitely belong to different clusters. A copy of a cluster's files counts as the same
@@ -54,8 +53,8 @@ impl Fingerprint {
         ClusterClaim(self.cluster_id.clone())
     }
 
-    /// Returns the cluster ID, unless it is missing or empty and therefore says nothing about the cluster.
+    /// Returns the cluster ID, unless it is empty and therefore says nothing about the cluster.
     fn non_empty_cluster_id(&self) -> Option<&ClusterId> {
-        self.cluster_id.as_ref().filter(|id| !id.is_empty())
+        Some(&self.cluster_id).filter(|id| !id.is_empty())
     }
 }

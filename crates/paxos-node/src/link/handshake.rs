@@ -2,8 +2,8 @@
 //! that accepted it.
 //!
 //! The caller sends a [`Hello`], and the node replies with a [`Challenge`]. If the cluster has a key, the caller then
-//! sends a [`Proof`] that it holds the key, and the node gives its verdict in an [`Admission`]. Version 8 of the
-//! handshake adds extension [`Fields`] to the first two messages. `hello.rs` describes the wire format.
+//! sends a [`Proof`] that it holds the key, and the node gives its verdict in an [`Admission`]. The first two
+//! messages end with extension [`Fields`]. `hello.rs` describes the wire format.
 
 use std::{io, time::Duration};
 
@@ -30,7 +30,7 @@ pub(crate) struct Channel<S> {
     /// Authenticates outgoing frames.
     pub(crate) authenticator: Authenticator,
     /// The secret with which the node authenticates its [`Admission`]. It is set only on the accepting side, and only
-    /// if the caller expects that proof.
+    /// if the caller is a peer.
     admission_secret: Option<Box<Secret>>,
 }
 
@@ -58,13 +58,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Channel<S> {
 
     /// Performs the caller's side of the handshake. Returns the ID of the node that replied and the fields in its
     /// reply.
-    pub(crate) async fn initiate_handshake(
-        &mut self,
-        caller: &CallerHandshake,
-    ) -> Result<(NodeId, Option<Fields>), ReadError> {
+    pub(crate) async fn initiate_handshake(&mut self, caller: &CallerHandshake) -> Result<(NodeId, Fields), ReadError> {
         self.stream.write_all(caller.hello_frame()).await?;
         let payload = self.read_payload().await.map_err(ReadError::during_handshake)?;
-        let reply = caller.decode_reply(&payload).map_err(ReadError::during_handshake)?;
+        let reply = Challenge::decode(&payload).map_err(ReadError::during_handshake)?;
         if let (Err(reason), None) = (&reply, &caller.key) {
             // Without a key, there is no proof to wait for.
             return Err(caller.rejection_error(reason.clone(), caller.expected_peer));
@@ -103,10 +100,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Channel<S> {
         let key = context.key.as_ref().and_then(Key::if_has_secret);
         hello.check_key_presence(key.is_some())?;
 
-        // Reply with fields only if the caller sent some. The fields for a peer include the ID of this node's data
-        // directory, and the one that this node has stored for that peer.
-        let reply_fields = || Fields::new(&context.read_state(|handshake| handshake.reply(hello.peer_id())));
-        let fields = hello.fields.is_some().then(reply_fields);
+        // The fields for a peer include the ID of this node's data directory, and the one that this node has stored for
+        // that peer.
+        let fields = Fields::new(&context.read_state(|handshake| handshake.reply(hello.peer_id())));
         let node = context.identity.node;
 
         // Without a key, there is nothing to prove, and the challenge completes the handshake.
@@ -127,8 +123,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Channel<S> {
 
         // Keep the secret before calling `admit`, so that a rejection can be authenticated too.
         let (outgoing, incoming) = secret.authenticators(Side::Node, &hello.nonce);
-        self.admission_secret =
-            hello.fields.as_ref().is_some_and(Fields::supports_admission_proof).then(|| Box::new(secret));
+        self.admission_secret = hello.peer_id().is_some().then(|| Box::new(secret));
 
         let admitted_caller = admit(&hello)?;
         self.write_frame(self.admission_frame(&Ok(()))).await?;
@@ -180,10 +175,6 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Channel<S> {
 pub(crate) struct CallerHandshake {
     key: Option<Key>,
     hello_frame: Vec<u8>,
-    /// Whether the `Hello` has fields, which means that it uses version 8.
-    has_fields: bool,
-    /// Whether the caller can verify a proof that is attached to the [`Admission`].
-    supports_admission_proof: bool,
     /// The node that the caller expects to reach, or `None` if the caller is a client.
     expected_peer: Option<NodeId>,
 }
@@ -192,8 +183,8 @@ pub(crate) struct CallerHandshake {
 pub(crate) struct HandshakeOutcome {
     /// The node that replied.
     pub(crate) node: NodeId,
-    /// The fields in the node's reply, or `None` in version 7.
-    pub(crate) fields: Option<Fields>,
+    /// The fields in the node's reply.
+    pub(crate) fields: Fields,
     /// Authenticates outgoing frames.
     pub(crate) outgoing: Authenticator,
     /// Verifies incoming frames.
@@ -206,26 +197,19 @@ pub(crate) struct HandshakeOutcome {
 }
 
 impl CallerHandshake {
-    /// Prepares the [`Hello`], which uses version 8 if there are fields and version 7 otherwise.
-    pub(crate) fn new(cluster: &str, key: Option<&Key>, role: Role, fields: Option<Fields>) -> io::Result<Self> {
+    /// Prepares the [`Hello`].
+    pub(crate) fn new(cluster: &str, key: Option<&Key>, role: Role, fields: Fields) -> io::Result<Self> {
         let key = key.and_then(Key::if_has_secret);
-        let has_fields = fields.is_some();
-        let supports_admission_proof = fields.as_ref().is_some_and(Fields::supports_admission_proof);
         let expected_peer = if let Role::Peer { to, .. } = role { Some(to) } else { None };
 
         let hello_frame =
             Hello::new(cluster, key.is_some(), new_nonce()?, role, fields).to_frame().map_err(io::Error::other)?;
-        Ok(Self { key: key.cloned(), hello_frame, has_fields, supports_admission_proof, expected_peer })
+        Ok(Self { key: key.cloned(), hello_frame, expected_peer })
     }
 
     /// Returns the encoded [`Hello`], which is the first frame to send.
     pub(crate) fn hello_frame(&self) -> &[u8] {
         &self.hello_frame
-    }
-
-    /// Decodes the node's reply to the `Hello`.
-    pub(crate) fn decode_reply(&self, payload: &[u8]) -> Result<HelloReply, ReadError> {
-        Challenge::decode(payload, self.has_fields)
     }
 
     /// Verifies the node's reply. On failure, returns the reason why the connection must be closed.
@@ -234,7 +218,7 @@ impl CallerHandshake {
         let ((outgoing, incoming), proof_frame, shared_secret) = match (&self.key, keyed) {
             (None, None) => ((Authenticator::disabled(), Authenticator::disabled()), None, None),
             (Some(key), Some((nonce, proof))) => {
-                let secret = derive_secret(key, &self.hello_frame[FRAME_HEADER..], node, nonce, fields.as_ref());
+                let secret = derive_secret(key, &self.hello_frame[FRAME_HEADER..], node, nonce, &fields);
                 if !secret.is_valid_proof(Side::Node, &proof) {
                     return Err("the node has a different cluster key".into());
                 }
@@ -244,19 +228,18 @@ impl CallerHandshake {
             (Some(_), None) | (None, Some(_)) => return Err("only one side of the connection has a cluster key".into()),
         };
 
-        let expects_admission_proof =
-            self.supports_admission_proof && fields.as_ref().is_some_and(Fields::supports_admission_proof);
-        let admission_secret = if expects_admission_proof { shared_secret } else { None };
+        fields.check_release(node)?;
+
+        let admission_secret = shared_secret.filter(|_| self.expected_peer.is_some());
         Ok(HandshakeOutcome { node, fields, outgoing, incoming, proof_frame, admission_secret })
     }
 
     /// Returns the error for a rejection by `node`.
     ///
     /// Only a rejection by the expected peer is trusted, because an attacker without the key could forward the `Hello`
-    /// to any other node and follow that node's valid proof with a forged rejection. Version 7 rejections are never
-    /// trusted: that version has no admission proof, and none of its rejections require any action.
+    /// to any other node and follow that node's valid proof with a forged rejection.
     fn rejection_error(&self, reason: String, node: Option<NodeId>) -> ReadError {
-        if self.has_fields && self.expected_peer.is_some() && node == self.expected_peer {
+        if self.expected_peer.is_some() && node == self.expected_peer {
             ReadError::rejected_by_peer(reason)
         } else {
             ReadError::rejected(reason)
@@ -274,25 +257,18 @@ fn decode_admission(payload: &[u8], secret: Option<&Secret>) -> Result<Admission
 }
 
 /// Creates the challenge that a node with a key sends, and the secret for verifying the caller's reply.
-fn create_challenge(
-    key: &Key,
-    hello_payload: &[u8],
-    node: NodeId,
-    fields: Option<Fields>,
-) -> io::Result<(Secret, Challenge)> {
+fn create_challenge(key: &Key, hello_payload: &[u8], node: NodeId, fields: Fields) -> io::Result<(Secret, Challenge)> {
     let nonce = new_nonce()?;
-    let secret = derive_secret(key, hello_payload, node, nonce, fields.as_ref());
+    let secret = derive_secret(key, hello_payload, node, nonce, &fields);
     let keyed = Some((nonce, secret.proof(Side::Node)));
     Ok((secret, Challenge { node, keyed, fields }))
 }
 
 /// Derives the connection's secret from the transcript, which consists of the caller's `Hello` and the node's reply.
-fn derive_secret(key: &Key, hello_payload: &[u8], node: NodeId, nonce: Nonce, fields: Option<&Fields>) -> Secret {
+fn derive_secret(key: &Key, hello_payload: &[u8], node: NodeId, nonce: Nonce, fields: &Fields) -> Secret {
     let mut reply = vec![node.0];
     reply.extend_from_slice(&nonce);
-    if let Some(fields) = fields {
-        encode(fields, &mut reply).expect("fields are short");
-    }
+    encode(fields, &mut reply).expect("fields are short");
     Secret::new(key, [hello_payload, &reply])
 }
 
@@ -313,23 +289,24 @@ mod tests {
     use crate::link::frames::MAX_HANDSHAKE_BYTES;
 
     mod offers;
+    mod releases;
 
     fn test_key() -> Key {
         Key::from_bytes([1; 32])
     }
 
-    /// Returns a field filled with `byte`, plus an unknown field with the number 200.
-    fn sample_fields(byte: u8) -> Option<Fields> {
-        let fields = BTreeMap::from([(1_u8, vec![byte; 3]), (200, vec![1])]);
+    /// Returns a field filled with `byte`, the field that marks a supported release, and an unknown one.
+    fn sample_fields(byte: u8) -> Fields {
+        let fields = BTreeMap::from([(1_u8, vec![byte; 3]), (13, Vec::new()), (200, vec![1])]);
         let mut bytes = Vec::new();
         encode(&fields, &mut bytes).unwrap();
-        Some(decode(&bytes).unwrap())
+        decode(&bytes).unwrap()
     }
 
     #[test]
     fn a_caller_with_a_key_rejects_a_node_without_one() {
-        let caller = CallerHandshake::new("ours", Some(&test_key()), Role::Client, None).unwrap();
-        let without_key = Challenge { node: NodeId(1), keyed: None, fields: None };
+        let caller = CallerHandshake::new("ours", Some(&test_key()), Role::Client, Fields::default()).unwrap();
+        let without_key = Challenge { node: NodeId(1), keyed: None, fields: sample_fields(1) };
         assert_eq!(
             caller.verify_reply(Ok(without_key)).err().unwrap(),
             "only one side of the connection has a cluster key"
@@ -355,7 +332,7 @@ mod tests {
         let fields =
             Fields::new(&HandshakeInfo { supports_membership_changes: true, address, ..handshake.hello(NodeId(1)) });
 
-        let caller = CallerHandshake::new(&"x".repeat(255), Some(&test_key()), role, Some(fields)).unwrap();
+        let caller = CallerHandshake::new(&"x".repeat(255), Some(&test_key()), role, fields).unwrap();
         assert!(
             // Require 64 bytes to spare.
             caller.hello_frame().len() - FRAME_HEADER + 64 <= MAX_HANDSHAKE_BYTES,
@@ -371,7 +348,7 @@ mod tests {
         assert_eq!(Hello::decode(hello).unwrap().fields, sample_fields(1), "an unknown field does no harm");
 
         let (secret, challenge) = create_challenge(&test_key(), hello, NodeId(1), sample_fields(2)).unwrap();
-        let reply = Challenge::decode(&challenge.to_frame().unwrap()[FRAME_HEADER..], true).unwrap();
+        let reply = Challenge::decode(&challenge.to_frame().unwrap()[FRAME_HEADER..]).unwrap();
         assert_eq!(reply, Ok(challenge.clone()));
 
         let outcome = caller.verify_reply(reply).unwrap();

@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! caller                                     node
-//! Hello ─────────────────────────────────▶   checks the version and that both or neither have a key. Without a key,
+//! Hello ─────────────────────────────────▶   checks the release and that both or neither have a key. Without a key,
 //!                                            also checks the cluster, node IDs, protocol and membership
 //!       ◀───────────────────────────────── Ok(Challenge), or Err(reason) and the node closes the connection
 //! only with a key, and only if the node's proof is valid:
@@ -17,61 +17,65 @@
 //! # Wire format
 //!
 //! Each message is a `paxos-codec` frame that contains one little-endian value of at most [`MAX_HANDSHAKE_BYTES`]
-//! bytes. The table shows version 7:
+//! bytes:
 //!
 //! | value | payload bytes |
 //! |---|---|
-//! | Hello | version u16 │ cluster: length u64, text │ keyed u8 (0, 1) │ nonce 32 │ role: u32, 0 a peer, 1 a client, 2 an operator; a peer adds: its node u8 │ the expected node u8 │ membership: length u64, text │ protocol: length u64, text |
-//! | Challenge | 0 u32 │ node u8 │ keyed u8; with a key: nonce 32 │ proof 32 |
+//! | Hello | version u16 │ cluster: length u64, text │ keyed u8 (0, 1) │ nonce 32 │ role: u32, 0 a peer, 1 a client, 2 an operator; a peer adds: its node u8 │ the expected node u8 │ membership: length u64, text │ protocol: length u64, text; then the fields |
+//! | Challenge | 0 u32 │ node u8 │ keyed u8; with a key: nonce 32 │ proof 32; then the fields |
 //! | Proof | proof 32 |
 //! | Ok(()) | 0 u32 |
 //! | Err | 1 u32 │ reason: length u64, text |
 //!
+//! If the caller is a peer, the reply to its `Proof` ends with a 32-byte proof of its own.
+//!
 //! In every version, a `Hello` starts with the version number and rejections have the same format, so nodes that run
 //! different versions can still report why they reject each other.
 //!
-//! Current nodes and clients use version 8, which appends a list of *fields* to the `Hello` and the `Challenge`. The
-//! proofs cover these fields. The list starts with its length (u64), and each field consists of a number (u8), a length
-//! (u64) and its bytes. Nodes ignore unknown fields, so new ones can be added without changing the version. A client's
-//! list is empty.
+//! The `Hello` and the `Challenge` end with a list of *fields*, which the proofs cover. The list starts with its length
+//! (u64), and each field consists of a number (u8), a length (u64) and its bytes. Nodes ignore unknown fields, so new
+//! ones can be added without changing the version. A client's list is empty. Nodes must keep sending fields 2, 3 and
+//! 13, because releases up to 0.12.2 disable features for a peer without them.
 //!
 //! | field | meaning |
 //! |--:|---|
 //! | 1 | The [`Introduction`], which contains *data IDs*: the random numbers that identify data directories. |
 //! | 2 | Empty. The sender supports *joined* messages, which combine several messages into one. |
 //! | 3 | The sender supports membership changes. In a `Hello`, it contains the caller's address as text (see `paxos_host::routes`). |
-//! | 4 | The [`ClusterId`], which may be empty. If both ends send it, the reply to a `Proof` ends with a 32-byte proof of its own. |
-//! | 5 | The [`Testimony`], in which the sender reports the *pasts* of both nodes: what each is known to have stored. If the caller sends it, the node's heartbeats may contain the node's past. |
+//! | 4 | The [`ClusterId`], which may be empty. |
+//! | 5 | The [`Testimony`], in which the sender reports the *pasts* of both nodes: what each is known to have stored. |
 //! | 9 | The [`Presence`] of a node whose cluster supports membership changes: its incarnation number, and whether its log confirms its address. |
 //! | 12 | The log entries that belong to the testimony, as `(term, slot)` pairs, if the protocol has any. |
-//! | 13 | Empty. If the caller sends it, the node appends the duration of its last disk sync to every pong (see `ping.rs`). |
-//!
-//! If an older node rejects version 8, the caller retries with version 7 (see `versions.rs`).
+//! | 13 | Empty. The sender runs release 0.6.0 or later, whose pongs include the duration of the last disk sync (see `ping.rs`). |
 //!
 //! If a node uses leases, its membership text ends with its minimum election timeout (see `leases.rs`).
 //!
-//! In both versions, the nonces also select the algorithm for authentication tags (see `auth.rs`).
+//! The nonces also determine whether frames are encrypted (see `auth.rs`).
+//!
+//! # Supported releases
+//!
+//! Both ends reject a node older than release 0.6.0, which they recognise by a version below 8 or by the absence of
+//! field 13. A client sends no fields, so a node recognises an old one by its nonce, which doesn't offer AES-GCM-SIV.
+//! A client of 0.5.0 sends the same handshake as one of 0.6.0, and is admitted.
 //!
 //! # Forged rejections
 //!
 //! Anyone can reject a `Hello`, so a caller with a key only logs such a rejection and retries. It acts on the reason
-//! only if the expected peer has first proved that it holds the key (`auth.rs` computes the proofs). Older versions
-//! send the reason without a proof, so an attacker who can modify the traffic of a running node of such a version can
-//! replace the reason.
+//! only if the expected peer has first proved that it holds the key (`auth.rs` computes the proofs).
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, fmt::Display};
 
-use paxos_codec::{EncodeError, FRAME_HEADER, decode, decode_first, encode};
+use paxos_codec::{EncodeError, FRAME_HEADER, decode, encode};
 use paxos_host::{
     cluster_id::ClusterId,
     peers::{self, HandshakeInfo, Introduction, Testimony},
     routes::Presence,
 };
 use paxos_process::NodeId;
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde::{Deserialize, Serialize};
 
 use super::{
-    auth::{Nonce, Proof},
+    auth::{GCM_SIV_OFFER, Nonce, Proof},
     error::ReadError,
     fingerprint::Fingerprint,
     frames::{MAX_HANDSHAKE_BYTES, to_frame},
@@ -85,15 +89,13 @@ pub(crate) struct Hello {
     cluster: String,
     /// Whether the caller has a cluster key. If only one end has one, [`Self::check_key_presence`] rejects the caller.
     keyed: bool,
-    /// Makes this handshake unique, and selects the algorithm for authentication tags.
+    /// Makes this handshake unique, and offers the algorithms that protect frames.
     pub(super) nonce: Nonce,
     pub(crate) role: Role,
-    /// The extension fields, which are encoded separately. `None` in version 7.
-    #[serde(skip)]
-    pub(crate) fields: Option<Fields>,
+    pub(crate) fields: Fields,
 }
 
-/// The extension fields that follow a [`Hello`] or a [`Challenge`] in version 8, indexed by field number.
+/// The extension fields at the end of a [`Hello`] or a [`Challenge`], indexed by field number.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Fields(BTreeMap<u8, Vec<u8>>);
 
@@ -111,7 +113,7 @@ impl Fields {
             (INTRODUCTION_FIELD, introduction.as_ref().map(encode_field)),
             (JOINED_MESSAGES_FIELD, Some(Vec::new())),
             (MEMBERSHIP_CHANGES_FIELD, supports_membership_changes.then(|| address.into_bytes())),
-            (CLUSTER_ID_FIELD, cluster_id.as_ref().map(encode_field)),
+            (CLUSTER_ID_FIELD, Some(encode_field(cluster_id))),
             (TESTIMONY_FIELD, testimony.as_ref().map(encode_field)),
             (PRESENCE_FIELD, presence.as_ref().map(encode_field)),
             (TESTIMONY_ENTRIES_FIELD, testimony_entries.as_ref().map(encode_field)),
@@ -120,22 +122,20 @@ impl Fields {
         Self(fields.into_iter().filter_map(|(number, bytes)| Some((number, bytes?))).collect())
     }
 
-    /// Decodes the information that a peer has sent about itself. `fields` is `None` if the peer runs an older version.
-    /// An invalid address or presence is ignored, but any other invalid field is an error.
-    pub(super) fn decode_info(fields: Option<&Self>) -> Result<HandshakeInfo<Address>, ReadError> {
-        let no_fields = Self::default();
-        let fields = fields.unwrap_or(&no_fields);
+    /// Decodes the information that a peer has sent about itself. An invalid address or presence is ignored, but any
+    /// other invalid field is an error.
+    pub(super) fn decode_info(&self) -> Result<HandshakeInfo<Address>, ReadError> {
         Ok(HandshakeInfo {
-            introduction: fields.introduction().map_err(ReadError::Protocol)?,
-            cluster_id: fields.cluster_id().map_err(ReadError::Protocol)?,
-            testimony: fields.testimony().map_err(ReadError::Protocol)?,
-            supports_membership_changes: fields.0.contains_key(&MEMBERSHIP_CHANGES_FIELD),
-            address: fields.address(),
-            presence: fields.presence(),
+            introduction: self.introduction().map_err(ReadError::Protocol)?,
+            cluster_id: self.cluster_id().map_err(ReadError::Protocol)?,
+            testimony: self.testimony().map_err(ReadError::Protocol)?,
+            supports_membership_changes: self.0.contains_key(&MEMBERSHIP_CHANGES_FIELD),
+            address: self.address(),
+            presence: self.presence(),
         })
     }
 
-    /// Returns the other node's report of what both nodes have stored, or `None` if its version doesn't send one.
+    /// Returns the other node's report of what both nodes have stored, or `None` if its `Hello` had no room for one.
     fn testimony(&self) -> Result<Option<Testimony>, String> {
         let Some(testimony_bytes) = self.0.get(&TESTIMONY_FIELD) else { return Ok(None) };
         let invalid = |error: paxos_codec::DecodeError| format!("invalid history in the handshake: {error}");
@@ -158,14 +158,9 @@ impl Fields {
         str::from_utf8(bytes).ok()?.parse().ok()
     }
 
-    /// Whether the other node supports joined messages, which combine several messages into one.
-    pub(super) fn supports_joined(&self) -> bool {
-        self.0.contains_key(&JOINED_MESSAGES_FIELD)
-    }
-
-    /// Whether the other node expects pongs to include the duration of the last sync.
-    pub(crate) fn wants_last_sync(&self) -> bool {
-        self.0.contains_key(&LAST_SYNC_FIELD)
+    /// Checks that `node`, which sent these fields, runs a supported release.
+    pub(super) fn check_release(&self, node: NodeId) -> Result<(), String> {
+        if self.0.contains_key(&LAST_SYNC_FIELD) { Ok(()) } else { Err(old_release_message(node)) }
     }
 
     /// Returns the data IDs that the other node sent, if any.
@@ -174,21 +169,16 @@ impl Fields {
         field.map_err(|error| format!("invalid data ID: {error}"))
     }
 
-    /// Returns the other node's cluster ID, or `None` if its version doesn't send one.
-    fn cluster_id(&self) -> Result<Option<ClusterId>, String> {
-        let field = self.0.get(&CLUSTER_ID_FIELD).map(|bytes| decode(bytes)).transpose();
-        field.map_err(|error| format!("invalid cluster ID: {error}"))
+    /// Returns the other node's cluster ID, which every supported release sends.
+    fn cluster_id(&self) -> Result<ClusterId, String> {
+        let bytes = self.0.get(&CLUSTER_ID_FIELD).ok_or("the handshake has no cluster ID")?;
+        decode(bytes).map_err(|error| format!("invalid cluster ID: {error}"))
     }
 
-    /// Extracts a node's fingerprint for a client. `fields` is `None` if the node runs an older version.
-    pub(crate) fn fingerprint(fields: Option<&Self>) -> Fingerprint {
-        let cluster_id = fields.and_then(|fields| fields.cluster_id().ok()?);
-        Fingerprint { cluster_id, incarnation: fields.and_then(Self::presence).map(|presence| presence.run) }
-    }
-
-    /// Whether the sender supports an [`Admission`] that carries a proof. Sending a cluster ID implies this support.
-    pub(super) fn supports_admission_proof(&self) -> bool {
-        self.0.contains_key(&CLUSTER_ID_FIELD)
+    /// Extracts a node's fingerprint for a client. An invalid cluster ID counts as an empty one.
+    pub(crate) fn fingerprint(&self) -> Fingerprint {
+        let incarnation = self.presence().map(|presence| presence.run);
+        Fingerprint { cluster_id: self.cluster_id().unwrap_or_default(), incarnation }
     }
 }
 
@@ -223,50 +213,50 @@ pub(crate) struct Challenge {
     pub(super) node: NodeId,
     /// The node's nonce and proof, if the cluster has a key.
     pub(super) keyed: Option<(Nonce, Proof)>,
-    /// The extension fields, which are encoded separately. `None` in version 7.
-    #[serde(skip)]
-    pub(super) fields: Option<Fields>,
+    pub(super) fields: Fields,
 }
 
 /// The node's reply to the caller's proof: either `Ok` or the reason for a rejection.
 pub(crate) type Admission = Result<(), String>;
 
 impl Hello {
-    /// Creates a version 8 `Hello` if there are fields. Otherwise it uses version 7, which every node supports.
-    pub(super) fn new(cluster: &str, has_key: bool, nonce: Nonce, role: Role, fields: Option<Fields>) -> Self {
-        let version = if fields.is_some() { VERSION } else { VERSION_WITHOUT_FIELDS };
-        Self { version, cluster: cluster.to_owned(), keyed: has_key, nonce, role, fields }
+    pub(super) fn new(cluster: &str, has_key: bool, nonce: Nonce, role: Role, fields: Fields) -> Self {
+        Self { version: VERSION, cluster: cluster.to_owned(), keyed: has_key, nonce, role, fields }
     }
 
-    /// Decodes a `Hello`. The version is checked first, because it determines the format of the remaining bytes.
+    /// Decodes a `Hello`, and checks that the caller runs a supported release. The version is checked first, because it
+    /// determines the format of the remaining bytes.
     pub(crate) fn decode(payload: &[u8]) -> Result<Self, ReadError> {
-        match payload.first_chunk().map(|version| u16::from_le_bytes(*version)) {
+        let old_caller_error = || ReadError::Protocol(old_release_message("the caller"));
+        let hello: Self = match payload.first_chunk().map(|version| u16::from_le_bytes(*version)) {
             // A payload that is too short for a version number gets the decoder's error.
-            None | Some(VERSION_WITHOUT_FIELDS) => Ok(decode(payload)?),
-            Some(VERSION) => {
-                let (hello, fields) = decode_with_fields::<Self>(payload)?;
-                Ok(Self { fields: Some(fields), ..hello })
+            None | Some(VERSION) => decode(payload)?,
+            Some(..VERSION) => return Err(old_caller_error()),
+            // A newer caller may look for "version … of the protocol" to decide whether to retry with this version.
+            Some(version) => {
+                return Err(ReadError::Protocol(format!(
+                    "the caller uses version {version} of the protocol, but this node uses version {VERSION}"
+                )));
             }
-            Some(version) => Err(ReadError::Protocol(format!(
-                "the caller uses {}, but this node uses version {VERSION}",
-                version_phrase(version)
-            ))),
+        };
+
+        if let Some(peer) = hello.peer_id() {
+            hello.fields.check_release(peer).map_err(ReadError::Protocol)?;
         }
+        if hello.nonce.starts_with(GCM_SIV_OFFER) { Ok(hello) } else { Err(old_caller_error()) }
     }
 
     /// Encodes the `Hello` as a frame. If very long names make the frame too large, the testimony is left out. The
     /// node's reply still includes one.
     pub(super) fn to_frame(&self) -> Result<Vec<u8>, EncodeError> {
-        let frame = to_frame_with_fields(self, self.fields.as_ref())?;
+        let frame = to_frame(self)?;
         if frame.len() <= FRAME_HEADER + MAX_HANDSHAKE_BYTES {
             return Ok(frame);
         }
 
-        let mut fields = self.fields.clone();
-        if let Some(fields) = &mut fields {
-            fields.0.retain(|number, _| ![TESTIMONY_FIELD, TESTIMONY_ENTRIES_FIELD].contains(number));
-        }
-        to_frame_with_fields(self, fields.as_ref())
+        let mut shorter = self.clone();
+        shorter.fields.0.retain(|number, _| ![TESTIMONY_FIELD, TESTIMONY_ENTRIES_FIELD].contains(number));
+        to_frame(&shorter)
     }
 
     /// Returns the caller's ID, if the caller is a node.
@@ -306,18 +296,16 @@ impl Hello {
 }
 
 impl Challenge {
-    /// Encodes the challenge as a successful [`HelloReply`], followed by its fields.
+    /// Encodes the challenge as a successful [`HelloReply`].
     pub(super) fn to_frame(&self) -> Result<Vec<u8>, EncodeError> {
-        to_frame_with_fields(&Ok::<_, String>(self), self.fields.as_ref())
+        to_frame(&Ok::<_, String>(self))
     }
 
-    /// Decodes the reply to a [`Hello`]. A non-zero first byte marks a rejection, which never has fields.
-    pub(super) fn decode(payload: &[u8], has_fields: bool) -> Result<HelloReply, ReadError> {
-        if !has_fields || payload.first() != Some(&0) {
-            return Ok(decode(payload)?);
-        }
-        let (reply, fields) = decode_with_fields::<HelloReply>(payload)?;
-        Ok(reply.map(|challenge| Self { fields: Some(fields), ..challenge }))
+    /// Decodes the reply to a [`Hello`]. The rejection by release 0.1.0 is replaced with one that says how to upgrade.
+    pub(crate) fn decode(payload: &[u8]) -> Result<HelloReply, ReadError> {
+        let reply: HelloReply = decode(payload)?;
+        Ok(reply
+            .map_err(|reason| if reason == FIRST_RELEASE_REJECTION { old_release_message("the node") } else { reason }))
     }
 }
 
@@ -327,35 +315,18 @@ fn encode_field(field: &impl Serialize) -> Vec<u8> {
     bytes
 }
 
-/// Encodes a version 7 message as a frame, followed by the version 8 fields if there are any.
-fn to_frame_with_fields<T: Serialize>(value: &T, fields: Option<&Fields>) -> Result<Vec<u8>, EncodeError> {
-    match fields {
-        Some(fields) => to_frame(&(value, fields)),
-        None => to_frame(value),
-    }
+/// Explains why `sender` is rejected, and how to upgrade it. Both ends of the connection may log this text.
+fn old_release_message(sender: impl Display) -> String {
+    format!(
+        "{sender} runs a release older than 0.6.0, which is no longer supported. Upgrade all such nodes and clients to \
+         0.12.2 first, or stop the whole cluster and upgrade everything at once"
+    )
 }
 
-/// Decodes a version 7 message and the version 8 fields that follow it.
-fn decode_with_fields<T: DeserializeOwned>(mut payload: &[u8]) -> Result<(T, Fields), ReadError> {
-    let value = decode_first(&mut payload)?;
-    Ok((value, decode(payload)?))
-}
-
-/// Whether a node rejected a connection because it doesn't support [`VERSION`]. All older versions use the same phrase.
-pub(crate) fn is_version_rejection(reason: &str) -> bool {
-    reason.contains(&version_phrase(VERSION))
-}
-
-/// Returns the phrase that identifies the caller's version in a rejection. It must not change, because nodes and
-/// clients of other versions look for it to decide whether to retry with an older handshake.
-fn version_phrase(version: u16) -> String {
-    format!("version {version} of the protocol")
-}
-
-/// The current version of the connection protocol. Frame headers have a separate version number.
+/// The version of the connection protocol. Frame headers have a separate version number.
 const VERSION: u16 = 8;
-/// The previous version, which nodes still accept.
-const VERSION_WITHOUT_FIELDS: u16 = 7;
+/// The reason with which a node of release 0.1.0 rejects [`VERSION`].
+const FIRST_RELEASE_REJECTION: &str = "it speaks version 8 of the protocol, this node speaks 7";
 
 // Field numbers. The module documentation describes each field.
 const INTRODUCTION_FIELD: u8 = 1;
@@ -383,7 +354,7 @@ mod tests {
     }
 
     fn hello_from(role: Role) -> Hello {
-        Hello::new("ours", false, [0; 32], role, None)
+        Hello::new("ours", false, [0; 32], role, Fields::default())
     }
 
     #[test]
@@ -421,12 +392,6 @@ mod tests {
                     .is_err()
             );
         }
-    }
-
-    #[test]
-    fn a_version_rejection_from_an_older_node_is_recognised() {
-        assert!(is_version_rejection("it speaks version 8 of the protocol, this node speaks 7"));
-        assert!(!is_version_rejection("n3 expects n1, but this is n4"));
     }
 
     #[test]

@@ -4,9 +4,8 @@
 //! 1. `address` resolves a node's host name, and `hosts` remembers the name for each IP address. `stream` carries the
 //!    bytes, which `tls` can encrypt.
 //! 2. `handshake` performs both sides of the handshake, using the messages in `hello`. `key` and `auth` let each side
-//!    prove that it holds the cluster key, and `versions` decides whether a caller may fall back to an older version.
-//!    `context` runs the peer checks from `paxos-host`, and `pasts` stops a node that was started with an old copy of
-//!    its data.
+//!    prove that it holds the cluster key. `context` runs the peer checks from `paxos-host`, and `pasts` stops a node
+//!    that was started with an old copy of its data.
 //! 3. `frames` reads and writes the values that follow the handshake.
 //! 4. `outbox` queues the messages for each peer, and `outgoing` maintains the link that sends them. `backoff` computes
 //!    the delay between connection attempts, and `ping` measures the round-trip time.
@@ -36,12 +35,10 @@ mod roster;
 mod secret_file;
 mod stream;
 mod tls;
-mod versions;
 
 pub use address::Address;
 pub use error::{ClientError, Mismatch};
 pub use fingerprint::Fingerprint;
-pub(crate) use hello::is_version_rejection;
 pub use key::{Key, KeyError};
 pub use roster::Roster;
 #[cfg(feature = "tls")]
@@ -56,7 +53,7 @@ pub(crate) use error::ReadError;
 pub(crate) use frames::to_frame;
 pub(crate) use frames::{Inbound, MAX_VALUE_BYTES, Outbound};
 pub(crate) use handshake::{CallerHandshake, Channel};
-pub(crate) use hello::{Admission, Fields, Hello, Role};
+pub(crate) use hello::{Admission, Challenge, Fields, Hello, Role};
 pub(crate) use hosts::{host_part, remembered_host};
 pub(crate) use outbox::PeerQueues;
 pub(crate) use outgoing::{HEARTBEAT_INTERVAL, Link, SILENCE_TIMEOUT};
@@ -64,4 +61,3 @@ pub(crate) use pasts::{PAST_REPORT_INTERVAL, SharedPasts};
 pub(crate) use ping::Pong;
 pub(crate) use stream::{BlockingStream, Stream};
 pub(crate) use tls::is_tls_error;
-pub(crate) use versions::PeerVersions;

@@ -7,10 +7,7 @@
 use std::{
     collections::BTreeMap,
     mem,
-    sync::{
-        Arc, Mutex,
-        atomic::{AtomicBool, Ordering::Relaxed},
-    },
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
@@ -48,8 +45,6 @@ pub(crate) struct PeerQueue {
     backlog: Mutex<Backlog<Vec<u8>>>,
     /// Wakes the link when it may have something to send.
     wakeup: Notify,
-    /// Whether the peer has announced support for *joined* messages, which combine several messages into one.
-    pub(super) supports_joined: AtomicBool,
     /// The instant from which the backlog's timestamps are measured.
     epoch: Instant,
     stats: Stats,
@@ -106,12 +101,10 @@ impl PeerQueues {
 }
 
 impl<M: Serialize> Outbox<M> for PeerQueues {
-    /// Returns the nodes in `to` that support joined messages, or none of them if `message` is too long for a frame.
+    /// Returns all the nodes in `to`, or none of them if `message` is too long for a frame.
     fn accept_joined(&mut self, to: NodeSet, message: &M) -> NodeSet {
         let fits_in_frame = encoded_len(message).is_ok_and(|length| length <= MAX_VALUE_BYTES);
-        let supports_joined =
-            |peer: &NodeId| self.queues.get(peer).is_some_and(|queue| queue.supports_joined.load(Relaxed));
-        if fits_in_frame { to.iter().filter(supports_joined).collect() } else { NodeSet::EMPTY }
+        if fits_in_frame { to } else { NodeSet::EMPTY }
     }
 
     fn send(&mut self, to: NodeSet, message: &M) {
@@ -138,8 +131,7 @@ impl PeerQueue {
     fn new(peer: NodeId, stats: Stats) -> Self {
         let backlog = Mutex::default();
         let wakeup = Notify::new();
-        let supports_joined = AtomicBool::new(false);
-        Self { peer, backlog, wakeup, supports_joined, epoch: Instant::now(), stats }
+        Self { peer, backlog, wakeup, epoch: Instant::now(), stats }
     }
 
     /// Adds an encoded message to the backlog, which may drop messages to stay within its limits.

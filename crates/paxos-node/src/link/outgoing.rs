@@ -20,7 +20,7 @@ use std::{
     convert::Infallible,
     io,
     net::SocketAddr,
-    sync::{Arc, atomic::Ordering::Relaxed},
+    sync::Arc,
     time::Duration,
 };
 
@@ -42,7 +42,7 @@ use super::{
     error::ReadError,
     frames::{Inbound, Outbound},
     handshake::{CallerHandshake, Channel},
-    hello::{Fields, Role, is_version_rejection},
+    hello::{Fields, Role},
     hosts::host_part,
     key::Key,
     outbox::PeerQueue,
@@ -65,13 +65,6 @@ pub(crate) struct Link {
     pub(crate) silence_timeout: Duration,
     /// Seeds the jitter of the backoff.
     pub(crate) seed: u64,
-}
-
-/// A connection to a peer that has completed its handshake.
-pub(crate) struct PeerConnection {
-    channel: Channel<Stream>,
-    /// Whether the peer supports *joined* messages, which combine several messages into one.
-    supports_joined: bool,
 }
 
 impl Link {
@@ -120,12 +113,11 @@ impl Link {
             let address = &self.address;
 
             match self.connect().await {
-                Ok(PeerConnection { channel, supports_joined }) => {
+                Ok(channel) => {
                     let connected_at = Instant::now();
                     logged_failures = LoggedFailures::default();
                     let tls = channel.stream.is_encrypted.then_some(true); // `None` omits the log field
                     info!(target: "paxos::link", node = %node_id, to = %peer, tls, "connected to a peer");
-                    queue.supports_joined.store(supports_joined, Relaxed);
                     self.context.stats.update_peer(peer, |counts| {
                         counts.connected = true;
                         counts.encrypted = channel.stream.is_encrypted;
@@ -147,7 +139,6 @@ impl Link {
                     };
 
                     queue.set_connected(false);
-                    queue.supports_joined.store(false, Relaxed); // the peer may come back with an older version
                     self.context.stats.update_peer(peer, |counts| counts.connected = false);
                     info!(target: "paxos::link", node = %node_id, to = %peer, %error, "disconnected from a peer");
                     // Keep backing off if the peer closed the connection right away, because it will probably do so
@@ -185,7 +176,7 @@ impl Link {
 
     /// Connects to the peer and completes the handshake, falling back to plaintext if TLS fails and the options allow
     /// it.
-    pub(crate) async fn connect(&self) -> Result<PeerConnection, ReadError> {
+    pub(crate) async fn connect(&self) -> Result<Channel<Stream>, ReadError> {
         let key = self.context.key.as_ref();
         let reason = match self.connect_with_key(key).await {
             Err(ReadError::Protocol(reason)) => reason,
@@ -217,7 +208,7 @@ impl Link {
 
     /// Connects with `key`, trying each known address of the peer in turn. Fails at once if this node is new and must
     /// contact other peers first.
-    async fn connect_with_key(&self, key: Option<&Key>) -> Result<PeerConnection, ReadError> {
+    async fn connect_with_key(&self, key: Option<&Key>) -> Result<Channel<Stream>, ReadError> {
         if !self.context.read_state(|handshake| handshake.may_connect(self.peer)) {
             return Err(io::Error::other(
                 "postponed, because a new node first connects to the peers that respond to the leader",
@@ -244,7 +235,7 @@ impl Link {
     }
 
     /// Resolves `peer_address` and tries each of its IP addresses in turn.
-    async fn connect_to_host(&self, peer_address: &Address, key: Option<&Key>) -> Result<PeerConnection, ReadError> {
+    async fn connect_to_host(&self, peer_address: &Address, key: Option<&Key>) -> Result<Channel<Stream>, ReadError> {
         let mut best_error = None;
         for address in peer_address.resolve_async((Instant::now() + LOOKUP_TIMEOUT).into_std()).await? {
             match self.connect_to_socket(address, &host_part(&peer_address.to_string()), key).await {
@@ -258,38 +249,15 @@ impl Link {
         Err(best_error.expect("a host has at least one address"))
     }
 
-    /// Connects with the newest handshake version that both ends support, and checks that the peer still has the same
-    /// data directory as before.
+    /// Opens a single connection, performs the handshake, and checks that the peer still has the same data directory as
+    /// before.
     async fn connect_to_socket(
         &self,
         address: SocketAddr,
         host: &str,
         key: Option<&Key>,
-    ) -> Result<PeerConnection, ReadError> {
-        let known_nodes = self.context.known_nodes.as_ref();
+    ) -> Result<Channel<Stream>, ReadError> {
         let hello_fields = Fields::new(&self.context.read_state(|handshake| handshake.hello(self.peer)));
-        let (channel, reply_fields) = match self.dial_and_handshake(address, host, key, Some(hello_fields)).await {
-            Err(ReadError::Protocol(reason))
-                if is_version_rejection(&reason) && self.context.versions.may_downgrade(self.peer, known_nodes) =>
-            {
-                self.dial_and_handshake(address, host, key, None).await?
-            }
-            other => other?,
-        };
-
-        self.context.check_peer_reply(self.peer, reply_fields.as_ref())?;
-        let supports_joined = reply_fields.is_some_and(|fields| fields.supports_joined());
-        Ok(PeerConnection { channel, supports_joined })
-    }
-
-    /// Opens a single connection and performs the handshake. Also returns the fields in the peer's reply.
-    async fn dial_and_handshake(
-        &self,
-        address: SocketAddr,
-        host: &str,
-        key: Option<&Key>,
-        hello_fields: Option<Fields>,
-    ) -> Result<(Channel<Stream>, Option<Fields>), ReadError> {
         let stream = timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await.map_err(io::Error::from)??;
         // A socket that connects to an unused local port can end up connected to itself, if the operating system picks
         // the same port as its source port (TCP simultaneous open).
@@ -322,11 +290,13 @@ impl Link {
         if node != self.peer {
             return Err(ReadError::Protocol(format!("expected {} at this address, but found {node}", self.peer)));
         }
-        Ok((channel, reply_fields))
+
+        self.context.check_peer_reply(self.peer, &reply_fields)?;
+        Ok(channel)
     }
 
     /// Sends the queued messages until the connection breaks or the peer has been silent for too long. Also ends the
-    /// connection if TLS has become available or a membership change requires it.
+    /// connection if TLS has become available or the peer has been removed.
     async fn send_messages(&self, channel: Channel<Stream>, queue: &PeerQueue) -> Result<Infallible, ReadError> {
         let Channel { mut stream, inbound, authenticator, .. } = channel;
         let is_plaintext_fallback = !stream.is_encrypted && self.context.key.as_ref().and_then(Key::tls).is_some();
@@ -358,7 +328,7 @@ impl Link {
             }
             result = self.receive_heartbeats(&mut reader, inbound, &pinger) => result,
             never = pinger.run(|| queue.wake()) => match never {},
-            () = self.context.wait_until_must_disconnect(self.peer) => {
+            () = self.context.wait_for_removal(self.peer) => {
                 Err(ReadError::Protocol("expected after a membership change".into()))
             }
         }
@@ -374,8 +344,8 @@ impl Link {
     ) -> Result<Infallible, ReadError> {
         loop {
             while let Some(mut payload) = inbound.next_payload()? {
-                // A payload consists of up to three values: the peer's *past* (a summary of what it has stored), a pong
-                // and the duration of its last disk sync.
+                // A payload is empty, or holds the peer's *past* (a summary of what it has stored). The past may be
+                // followed by a pong and the duration of the peer's last disk sync.
                 if payload.is_empty() {
                     continue;
                 }
@@ -388,9 +358,7 @@ impl Link {
                 if payload.is_empty() {
                     continue;
                 }
-                let pong = decode_first(&mut payload).map_err(invalid_payload_error)?;
-                let last_sync =
-                    if payload.is_empty() { None } else { Some(decode(payload).map_err(invalid_payload_error)?) };
+                let (pong, last_sync) = decode(payload).map_err(invalid_payload_error)?;
                 if let Some(delay) = pinger.on_pong(&pong, last_sync, self.delay) {
                     self.context.stats.pace().measured(self.peer, Some(delay));
                 }

@@ -1,8 +1,7 @@
 //! Measures a link's round-trip time and finds out how long the peer's disk syncs take.
 //!
 //! A *ping* is an empty frame sent along with the messages, and the peer replies with a [`Pong`] along with its
-//! heartbeats. Older versions ignore empty frames and never send any, so they never receive a pong that they can't
-//! decode.
+//! heartbeats.
 
 use std::{
     convert::Infallible,
@@ -18,8 +17,7 @@ use tokio::{
 };
 
 /// The reply to a ping. Its frame starts with `Past::NONE`, a placeholder for the report of stored data that a
-/// heartbeat can carry. The pong comes next, followed by [`Delay::last_sync`] if the connecting node requested that in
-/// the handshake.
+/// heartbeat can carry. The pong comes next, followed by [`Delay::last_sync`].
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Pong {
     /// How long a disk sync takes on the sender.
@@ -69,7 +67,7 @@ impl Pinger {
 
     /// Handles a pong and returns the peer's measured delay, or `None` for the first pong or an unexpected one.
     /// `own_delay` is the artificial delay that this node adds to its messages.
-    pub(super) fn on_pong(&self, pong: &Pong, last_sync: Option<Duration>, own_delay: Duration) -> Option<Delay> {
+    pub(super) fn on_pong(&self, pong: &Pong, last_sync: Duration, own_delay: Duration) -> Option<Delay> {
         let mut state = self.lock();
         let latest_round_trip = state.sent_at.take()?.elapsed();
         self.pong_received.notify_one();
@@ -83,7 +81,7 @@ impl Pinger {
         let &Pong { sync: peer_sync_time, delay: peer_delay } = pong;
         let message_round_trip = round_trip.saturating_add(own_delay).saturating_add(peer_delay);
         let mut delay = Delay::new(message_round_trip, peer_sync_time);
-        delay.last_sync = last_sync.unwrap_or(peer_sync_time);
+        delay.last_sync = last_sync;
         Some(delay)
     }
 

@@ -42,8 +42,7 @@ impl Roster {
     }
 
     /// Applies a membership change. The node connects to `members` and permanently rejects the `removed` nodes. If the
-    /// node itself has been removed, it stops. After the first change, it also rejects nodes whose version doesn't
-    /// support membership changes.
+    /// node itself has been removed, it stops.
     pub fn change(&self, members: impl IntoIterator<Item = (NodeId, Address)>, removed: NodeSet) {
         self.modify(|state| state.apply_change(members, removed));
     }
@@ -104,13 +103,6 @@ impl Roster {
         self.0.borrow().run_id(node)
     }
 
-    /// Whether a node announced support for membership changes in its last handshake. Returns `None` if there hasn't
-    /// been a handshake with it since this node started.
-    #[must_use]
-    pub fn understands(&self, node: NodeId) -> Option<bool> {
-        self.0.borrow().supports_changes(node)
-    }
-
     /// Whether this node has been removed from the cluster, according to either its own process or a peer.
     #[must_use]
     pub fn is_removed(&self) -> bool {
@@ -163,14 +155,6 @@ impl Roster {
     pub(crate) async fn wait_for_removal(&self, node: NodeId) {
         self.wait_until(|state| state.removed().contains(node)).await;
         sleep(REMOVAL_GRACE_PERIOD).await;
-    }
-
-    /// Waits until the connections with `peer` must be closed because a new handshake with it would fail.
-    pub(crate) async fn wait_until_must_disconnect(&self, peer: NodeId) {
-        tokio::select! {
-            () = self.wait_for_removal(peer) => {}
-            () = self.wait_until(|state| state.is_too_old(peer)) => {}
-        }
     }
 
     async fn wait_until(&self, condition: impl FnMut(&State) -> bool) {

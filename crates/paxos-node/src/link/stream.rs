@@ -93,11 +93,6 @@ impl Permission {
     pub(crate) fn check_role(&self, hello: &Hello) -> io::Result<()> {
         match (self, hello.peer_id()) {
             (Self::Client(reason), Some(_)) => Err(tls_error(reason)),
-            // Reject version 7 of the handshake, which has no fields. Every program that supports TLS also supports
-            // version 8, and version 7 would let a peer bypass the check that it still has the same data directory.
-            (Self::Peer | Self::Client(_), _) if hello.fields.is_none() => {
-                Err(tls_error("the caller uses an old version of the handshake"))
-            }
             _ => self.check_may_connect(),
         }
     }
@@ -188,20 +183,19 @@ mod tests {
     use crate::link::{Fields, Role};
 
     #[test]
-    fn tls_requires_the_newest_handshake_and_a_role_that_the_certificate_permits() {
+    fn tls_requires_a_role_that_the_certificate_permits() {
         let peer = Role::Peer { id: NodeId(2), to: NodeId(1), membership: String::new(), protocol: String::new() };
 
-        // Whether the caller is admitted: `[[client v7, client v8], [peer v7, peer v8]]`.
+        // Whether the caller is admitted: `[client, peer]`.
         for (permission, expected) in [
-            (Permission::Denied(String::new()), [[false, false], [false, false]]),
-            (Permission::Plaintext, [[true, true], [true, true]]),
-            (Permission::Client(String::new()), [[false, true], [false, false]]),
-            (Permission::Peer, [[false, true], [false, true]]),
+            (Permission::Denied(String::new()), [false, false]),
+            (Permission::Plaintext, [true, true]),
+            (Permission::Client(String::new()), [true, false]),
+            (Permission::Peer, [true, true]),
         ] {
-            let check =
-                |role: &Role, fields| permission.check_role(&Hello::new("", false, [0; 32], role.clone(), fields));
-            let admitted_by_version = |role| [None, Some(Fields::default())].map(|fields| check(role, fields).is_ok());
-            assert_eq!([&Role::Client, &peer].map(admitted_by_version), expected);
+            let is_admitted =
+                |role| permission.check_role(&Hello::new("", false, [0; 32], role, Fields::default())).is_ok();
+            assert_eq!([Role::Client, peer.clone()].map(is_admitted), expected);
         }
     }
 }

@@ -14,7 +14,7 @@ use super::*;
 use crate::{
     Address, ClientError, Connection, Identity, Inbox, Key, KnownNodes, Leases, Matching, Origin, Outbox, Stats,
     clients::{Answer, Input, ResponseBatch},
-    link::{Authenticator, CallerHandshake, Link, PeerQueues, PeerVersions, SharedPasts, to_frame},
+    link::{Authenticator, CallerHandshake, Challenge, Fields, Link, PeerQueues, SharedPasts, to_frame},
     mailbox,
 };
 
@@ -58,7 +58,6 @@ fn node_context(node: u8, key: Option<&Key>) -> NodeContext {
         known_nodes: None,
         leases,
         roster: None,
-        versions: PeerVersions::default(),
         pasts: SharedPasts::new(NodeId(node), None),
         stats,
     }
@@ -111,7 +110,12 @@ fn drain_inputs(inbox: &IdleInbox) -> Vec<IdleInput> {
 
 /// Returns the first frame that a client without a key sends.
 fn client_hello() -> Vec<u8> {
-    CallerHandshake::new("test", None, Role::Client, None).unwrap().hello_frame().to_vec()
+    CallerHandshake::new("test", None, Role::Client, Fields::default()).unwrap().hello_frame().to_vec()
+}
+
+/// Returns the fields that n2 sends to n1 in its `Hello`.
+fn peer_fields() -> Fields {
+    Fields::new(&node_context(2, None).read_state(|handshake| handshake.hello(NodeId(1))))
 }
 
 /// Sends `bytes` on a new connection, and returns everything that the node sends until it closes the connection.
@@ -257,7 +261,7 @@ async fn a_peer_receives_heartbeats() {
     let mut channel = Channel::new(TcpStream::connect(spawn_listener(&listener).await).await.unwrap());
     let Identity { node: id, membership, protocol, .. } = node_context(2, None).identity;
     let role = Role::Peer { id, to: NodeId(1), membership, protocol };
-    channel.initiate_handshake(&CallerHandshake::new("test", Some(&key), role, None).unwrap()).await.unwrap();
+    channel.initiate_handshake(&CallerHandshake::new("test", Some(&key), role, peer_fields()).unwrap()).await.unwrap();
 
     let mut heartbeats = 0;
     while heartbeats < 5 {
@@ -282,7 +286,7 @@ async fn only_a_caller_with_the_key_learns_the_cluster_name_and_members() {
     // A caller with the wrong key learns nothing, whatever it claims to be.
     for role in peer_roles.into_iter().chain([Role::Client]) {
         for cluster in ["test", "other"] {
-            let caller = CallerHandshake::new(cluster, Some(&wrong_key), role.clone(), None).unwrap();
+            let caller = CallerHandshake::new(cluster, Some(&wrong_key), role.clone(), peer_fields()).unwrap();
             let response =
                 response_to(&listener, &[caller.hello_frame(), &to_frame(&[0_u8; 32]).unwrap()].concat()).await;
             assert!(response.contains("the caller does not have the cluster key"), "{response:?}");
@@ -292,7 +296,7 @@ async fn only_a_caller_with_the_key_learns_the_cluster_name_and_members() {
 
     // A caller with the right key is told the cluster's name.
     let mut channel = Channel::new(TcpStream::connect(spawn_listener(&listener).await).await.unwrap());
-    let caller = CallerHandshake::new("other", Some(&key), Role::Client, None).unwrap();
+    let caller = CallerHandshake::new("other", Some(&key), Role::Client, Fields::default()).unwrap();
     let Err(ReadError::Protocol(reason)) = channel.initiate_handshake(&caller).await else { panic!("it is accepted") };
     assert!(reason.contains("this node belongs to cluster \"test\""), "{reason}");
 }
@@ -388,6 +392,6 @@ async fn a_peer_with_different_data_is_rejected_with_or_without_a_key() {
         assert_eq!(rejection_reason(Some(&n2_data)).await, "");
         let reason = rejection_reason(Some(&other_n2_data)).await;
         assert!(reason.contains("n2 has other data than before"), "{reason}");
-        assert_eq!(rejection_reason(None).await, "", "the previous version has no data IDs");
+        assert_eq!(rejection_reason(None).await, "", "a node doesn't have to use data IDs");
     }
 }

@@ -19,7 +19,7 @@ use tracing::warn;
 
 use crate::{
     Identity, Key, KnownNodes, Peers, PortSecurity, Roster, Stats,
-    link::{Link, NodeContext, PeerQueues, PeerVersions, SILENCE_TIMEOUT, SharedPasts, host_part},
+    link::{Link, NodeContext, PeerQueues, SILENCE_TIMEOUT, SharedPasts, host_part},
     listen::{Listener, Recipient},
     network::Network,
 };
@@ -93,7 +93,6 @@ impl NetworkConfig {
             known_nodes: known_nodes.clone(),
             leases: leases.clone(),
             roster: dynamic_roster,
-            versions: PeerVersions::default(),
             pasts: pasts.clone(),
             stats: stats.clone(),
         };

@@ -122,8 +122,10 @@ fn assert_rejected(address: SocketAddr, bytes: &[u8], reason: &str) {
 }
 
 /// An arbitrary value for the handshake's random nonce.
-const NONCE: [u8; 32] = [7; 32];
-const HANDSHAKE_VERSION: u16 = 7;
+const NONCE: [u8; 32] = *b"GCM-SIV1 and 24 bytes of a nonce";
+const HANDSHAKE_VERSION: u16 = 8;
+/// The fields that a peer must send: an empty cluster ID, and the one that marks release 0.6.0 or later.
+const FIELDS: &[(u8, &[u8])] = &[(4, &[0; 8]), (13, &[])];
 /// The encoding of the role of a caller that is another node.
 const PEER_ROLE: u32 = 0;
 /// Values for the `has_key` field of a `Hello`.
@@ -132,7 +134,7 @@ const WITHOUT_KEY: bool = false;
 
 /// Builds the `Hello` frame with which node `from` starts its handshake with node `to`.
 fn hello_frame(cluster: &str, has_key: bool, from: u8, to: u8, membership: &str) -> Vec<u8> {
-    frame(&(HANDSHAKE_VERSION, cluster, has_key, NONCE, PEER_ROLE, from, to, membership, PROTOCOL))
+    frame(&(HANDSHAKE_VERSION, cluster, has_key, NONCE, PEER_ROLE, from, to, membership, PROTOCOL, FIELDS))
 }
 
 #[test]
@@ -148,7 +150,9 @@ fn a_node_rejects_invalid_connections_and_gives_the_reason() {
 
     let hello_from = |id| hello_frame("test", WITHOUT_KEY, id, 1, MEMBERSHIP);
     assert_rejected(address, b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n", "the data received has an unknown format");
-    assert_rejected(address, &frame(&(2_u16, "test", PEER_ROLE, 2_u8, 1_u8, MEMBERSHIP)), "version 2 of the protocol");
+    assert_rejected(address, &frame(&(9_u16, "test", PEER_ROLE, 2_u8, 1_u8, MEMBERSHIP)), "version 9 of the protocol");
+    let old_hello = (7_u16, "test", WITHOUT_KEY, NONCE, PEER_ROLE, 2_u8, 1_u8, MEMBERSHIP, PROTOCOL);
+    assert_rejected(address, &frame(&old_hello), "the caller runs a release older than 0.6.0");
     assert_rejected(address, &hello_frame("other", WITHOUT_KEY, 2, 1, MEMBERSHIP), "cluster \"other\"");
     assert_rejected(
         address,
@@ -166,7 +170,8 @@ fn a_node_rejects_invalid_connections_and_gives_the_reason() {
     );
     assert_rejected(address, &frame(&"x".repeat(1024)), "the limit is 1024"); // too long for a handshake
     assert_rejected(address, &[hello_from(2), frame(&u32::MAX)].concat(), ""); // not a valid message
-    let other_protocol = (HANDSHAKE_VERSION, "test", WITHOUT_KEY, NONCE, PEER_ROLE, 2_u8, 1_u8, MEMBERSHIP, "words/1");
+    let other_protocol =
+        (HANDSHAKE_VERSION, "test", WITHOUT_KEY, NONCE, PEER_ROLE, 2_u8, 1_u8, MEMBERSHIP, "words/1", FIELDS);
     assert_rejected(
         address,
         &frame(&other_protocol),

@@ -296,10 +296,6 @@ impl ProgressReporter<'_> {
         let membership = &report.configuration;
         let previous = std::mem::replace(&mut self.membership, membership.clone());
 
-        // `number` counts the membership changes, so this detects the cluster's first one.
-        if previous.members.number == 0 && membership.members.number > 0 {
-            self.print_progress(NO_DOWNGRADE_NOTE);
-        }
         if let Some(file) = self.target.description()
             && *membership != previous
         {
@@ -445,10 +441,6 @@ impl ProgressReporter<'_> {
         if self.target.json() { on_stderr(text) } else { say(text) }
     }
 }
-
-/// The note that is printed on a cluster's first membership change.
-pub(super) const NO_DOWNGRADE_NOTE: &str =
-    "note: now that the membership has changed, you can't downgrade the nodes to version 0.2.0 or earlier";
 
 /// How often to remind the user that a learner still has to catch up.
 const REMINDER_INTERVAL: Duration = Duration::from_secs(5);

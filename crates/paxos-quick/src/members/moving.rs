@@ -12,7 +12,7 @@ use serde_json::json;
 
 use super::{
     ChangeOptions,
-    change::{NO_DOWNGRADE_NOTE, report_failed_change, report_first_request_error, report_rejection},
+    change::{report_failed_change, report_first_request_error, report_rejection},
 };
 use crate::{
     kv::client,
@@ -69,10 +69,6 @@ pub(super) fn run(options: &ChangeOptions, members: &[Member]) -> anyhow::Result
 
     // Report the result. With `--json`, stdout is reserved for the final object.
     let print_progress = |text: &str| if target.json() { on_stderr(text) } else { say(text) };
-    let is_first_change = old_membership.members.number == 0;
-    if is_first_change {
-        print_progress(NO_DOWNGRADE_NOTE);
-    }
     for (node, address) in &addresses {
         let is_running = runtime.block_on(client.status(*node)).is_ok();
         let hint = if is_running { "" } else { " It isn't responding, so start it with this address in its --peers." };

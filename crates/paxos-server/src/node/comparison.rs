@@ -127,8 +127,6 @@ struct PeerState {
     connection_number: u64,
     /// The number of rounds since the peer was last queried.
     rounds_since_query: u32,
-    /// Whether the peer runs a version that is too old to provide samples.
-    is_outdated: bool,
     /// The query that is in progress. It is dropped with the connection, because its result may then be out of date.
     query: Option<PendingQuery>,
 }
@@ -199,10 +197,7 @@ impl StateComparer {
             let latest_sampled_slot = own_samples.digests.keys().next_back();
             let last_result = self.tracker.comparison(node).map(|comparison| (comparison.slot, comparison.is_equal));
             let matches_latest_sample = last_result == latest_sampled_slot.map(|&slot| (slot, true));
-            if peer.query.is_some()
-                || (peer.is_outdated && peer.rounds_since_query < OUTDATED_QUERY_ROUNDS)
-                || (matches_latest_sample && peer.rounds_since_query < IDLE_QUERY_ROUNDS)
-            {
+            if peer.query.is_some() || (matches_latest_sample && peer.rounds_since_query < IDLE_QUERY_ROUNDS) {
                 continue;
             }
 
@@ -248,8 +243,6 @@ impl StateComparer {
                 Err(RecvTimeoutError::Disconnected) => continue,
             };
 
-            // An old version dismisses a request that it doesn't recognise.
-            peer.is_outdated = matches!(result, Err(ClientError::Dismissed(_)));
             let Ok(QueryResult { comparison, is_successor }) = result else { continue };
             if is_successor {
                 successors.insert(node);
@@ -397,5 +390,3 @@ const QUERY_WAIT_TIMEOUT: Duration = Duration::from_millis(250);
 /// The number of rounds between queries to a peer while this node's state doesn't change. The peer may have a different
 /// state after a restart.
 const IDLE_QUERY_ROUNDS: u32 = 10;
-/// The number of rounds between queries to an outdated peer, which may log every request that it doesn't recognise.
-const OUTDATED_QUERY_ROUNDS: u32 = 1_200;

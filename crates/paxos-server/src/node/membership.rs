@@ -158,10 +158,10 @@ impl Membership {
         }
     }
 
-    /// Returns the reason to reject a change to `next_members`, if there is one. This checks the nodes' addresses and
-    /// versions, which the protocol knows nothing about.
-    pub(crate) fn check_change(&self, next_members: &Members, counts: &Counts) -> Option<Objection> {
-        let result = self.lock_tracker().check_change(next_members, connected_peers(counts), &self.roster.snapshot());
+    /// Returns the reason to reject a change to `next_members`, if there is one. This checks the nodes' addresses,
+    /// which the protocol knows nothing about.
+    pub(crate) fn check_change(&self, next_members: &Members) -> Option<Objection> {
+        let result = self.lock_tracker().check_change(next_members, &self.roster.snapshot());
         match result {
             Ok(None) => None, // the change needs no test connections
             Ok(Some(check)) => self.reachability.poll_check(check),

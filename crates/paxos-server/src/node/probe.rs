@@ -33,20 +33,11 @@ pub(crate) struct ReadinessProbe {
     /// The reason why this node can't vote, according to the leader's last reply. It remains valid while a distant
     /// leader's next reply is in flight.
     last_obstacle: Option<Obstacle>,
-    /// A leader that is too old to understand the query, and when it was last queried. Such a leader may log every
-    /// unknown request.
-    outdated_leader: Option<(NodeId, Instant)>,
 }
 
 impl ReadinessProbe {
     pub(crate) const fn new(client_config: Config, roster: Roster) -> Self {
-        Self {
-            client_config,
-            roster,
-            pending_reply: None,
-            last_obstacle: Some(Obstacle::Unmeasured),
-            outdated_leader: None,
-        }
+        Self { client_config, roster, pending_reply: None, last_obstacle: Some(Obstacle::Unmeasured) }
     }
 
     /// Returns the reason why the leader considers this node unable to vote. Returns `None` if there is no such reason,
@@ -54,19 +45,13 @@ impl ReadinessProbe {
     pub(crate) fn check(&mut self, readiness: &Readiness) -> Option<Obstacle> {
         // Without a known leader, query any connected peer. The leader itself has nobody to ask.
         let leader = readiness.leader.or(readiness.connected.iter().next()).filter(|_| !readiness.leads())?;
-        let is_backing_off = self
-            .outdated_leader
-            .is_some_and(|(node, queried_at)| node == leader && queried_at.elapsed() < OUTDATED_LEADER_BACKOFF);
-        if is_backing_off {
-            return None;
-        }
 
         // Collect the reply to an earlier query, and start a new query unless that one is still in flight.
         if let Some(earlier_reply) = self.pending_reply.take() {
-            self.wait_for_reply(earlier_reply, readiness.node, leader, Duration::ZERO);
+            self.wait_for_reply(earlier_reply, readiness.node, Duration::ZERO);
         }
         let pending_reply = self.pending_reply.take().or_else(|| self.start_query(leader))?;
-        self.wait_for_reply(pending_reply, readiness.node, leader, REPLY_TIMEOUT);
+        self.wait_for_reply(pending_reply, readiness.node, REPLY_TIMEOUT);
         self.last_obstacle
     }
 
@@ -91,17 +76,11 @@ impl ReadinessProbe {
         &mut self,
         pending_reply: Receiver<Result<Readiness, ClientError>>,
         own_id: NodeId,
-        leader: NodeId,
         timeout: Duration,
     ) {
         match pending_reply.recv_timeout(timeout) {
             Ok(Ok(leader_view)) => {
                 self.last_obstacle = leader_view.followers.get(&own_id).and_then(|verdict| verdict.err());
-            }
-            // An old version dismisses a request that it doesn't recognise.
-            Ok(Err(ClientError::Dismissed(_))) => {
-                self.last_obstacle = None;
-                self.outdated_leader = Some((leader, Instant::now()));
             }
             Ok(Err(_)) | Err(RecvTimeoutError::Disconnected) => self.last_obstacle = None,
             Err(RecvTimeoutError::Timeout) => self.pending_reply = Some(pending_reply),
@@ -111,5 +90,3 @@ impl ReadinessProbe {
 
 /// How long a probe waits for the leader. Kubernetes allows one second for the whole probe.
 const REPLY_TIMEOUT: Duration = Duration::from_millis(250);
-/// How long to wait before querying an outdated leader again.
-const OUTDATED_LEADER_BACKOFF: Duration = Duration::from_secs(10);

@@ -15,7 +15,7 @@ use std::{
 use paxos_host::reachability::{
     CallOutcome, CallResults, Calls, MisaddressedNodes, ReachabilityCheck, find_misaddressed_nodes, still_misaddressed,
 };
-use paxos_kv::{Ask, Reply, members::Objection};
+use paxos_kv::{Reply, members::Objection};
 use paxos_node::{Address, Client, ClientError, Key, Roster, Stats};
 use paxos_process::{NodeId, NodeSet};
 use tracing::warn;
@@ -47,7 +47,7 @@ pub(crate) struct Reachability {
     /// The running and recent calls that the leader has requested from this node.
     calls: Jobs<Calls, CallResults>,
     misaddressed: Mutex<MisaddressedNodes>,
-    /// The result of the last check. Each new rejection is logged, because older clients cannot decode it.
+    /// The result of the last check. A rejection is logged only if it differs from this one.
     last_rejection: Mutex<Option<Objection>>,
 }
 
@@ -151,19 +151,11 @@ impl Reachability {
         check.objection(&results, &self.roster.snapshot(), &self.misaddressed_nodes(), |address| self.call(address))
     }
 
-    /// Asks `peer` to make the calls and waits for the results. An older version can only report its connections.
+    /// Asks `peer` to make the calls and waits for the results.
     fn request_calls(&self, peer: NodeId, calls: &Calls) -> Result<CallResults, ClientError> {
         let address = self.roster.address(peer).ok_or_else(|| ClientError::Unsent("its address is unknown".into()))?;
         let mut client = self.connect(&address)?;
         let deadline = Instant::now() + 2 * HANDSHAKE_TIMEOUT;
-
-        // A peer whose handshake has no incarnation number runs an older version.
-        if client.fingerprint().run().is_none()
-            && let Reply::Inspected(inspection) = client.ask(&Ask::Inspect.into(), deadline)?
-        {
-            let connected_peers = inspection.peers.iter().filter(|peer| peer.connected).map(|peer| peer.node).collect();
-            return Ok(CallResults::without_calls(connected_peers));
-        }
 
         // The peer makes the calls in the background, so poll until it has the results.
         loop {

@@ -222,7 +222,7 @@ impl<P: StoreNode> Answers<P> for Responder {
         // Only the leader may reject a change, so request the status first to find out whether this node leads.
         if let Ask::Change(next_members) = &request
             && let Some(objection) =
-                self.membership.as_ref().and_then(|membership| membership.check_change(next_members, &self.counts()))
+                self.membership.as_ref().and_then(|membership| membership.check_change(next_members))
         {
             self.pending_rejections.insert(token, objection);
             return Request::Client { token, ask: Ask::Status };

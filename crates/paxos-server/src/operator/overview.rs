@@ -9,13 +9,13 @@ use std::{
 };
 
 use paxos_host::readiness::overview;
-use paxos_kv::{Ask, Inspection, Reply, client::Config};
+use paxos_kv::client::Config;
 use paxos_node::ClientError;
 use paxos_process::{NodeId, NodeSet};
 
 use crate::{
     operator::{
-        inspect::{Inspected, SLOW_NODE_TIMEOUT, ask, leader, measure_readiness, resolved},
+        inspect::{Inspected, leader, measure_readiness, resolved},
         readiness::{Obstacle, Readiness},
     },
     os::threads::map_in_parallel,
@@ -44,11 +44,7 @@ impl Overview {
             let inspection = inspected[&node].as_ref().ok()?;
             // A leaderless protocol has no verdicts to wait for.
             let is_awaited = |_| !inspection.status.leaderless;
-            match measure_readiness(config, node, is_awaited, Instant::now() + config.deadline) {
-                // An older version doesn't know the request and closes the connection.
-                Err(ClientError::Dismissed(_)) => Some((node, estimate_readiness(config, node, inspection))),
-                result => Some((node, result.ok()?)),
-            }
+            Some((node, measure_readiness(config, node, is_awaited, Instant::now() + config.deadline).ok()?))
         };
 
         let inspected_leader = leader(inspected);
@@ -97,21 +93,12 @@ impl Overview {
 ///
 /// Panics if `config` doesn't contain the node.
 pub fn readiness(config: &Config, node: NodeId, deadline: Instant) -> Result<Readiness, ClientError> {
-    match measure_readiness(config, node, |_| false, deadline) {
-        // An older version doesn't know the request and closes the connection.
-        Err(error @ ClientError::Dismissed(_)) => match ask(config, node, &Ask::Inspect, deadline)? {
-            Reply::Inspected(inspection) => Ok(estimate_readiness(config, node, &inspection)),
-            _ => Err(error),
-        },
-        Ok(mut report) => {
-            let leader_deadline = deadline.min(Instant::now() + LEADER_VERDICT_TIMEOUT);
-            if let Some(leader_report) = leader_readiness(config, &report, leader_deadline) {
-                report.add_verdict_of(&leader_report);
-            }
-            Ok(report)
-        }
-        Err(error) => Err(error),
+    let mut report = measure_readiness(config, node, |_| false, deadline)?;
+    let leader_deadline = deadline.min(Instant::now() + LEADER_VERDICT_TIMEOUT);
+    if let Some(leader_report) = leader_readiness(config, &report, leader_deadline) {
+        report.add_verdict_of(&leader_report);
     }
+    Ok(report)
 }
 
 /// Queries the readiness of the leader that `follower` follows. Returns `None` if `follower` is itself the leader or
@@ -131,30 +118,6 @@ fn leader_readiness(config: &Config, follower: &Readiness, deadline: Instant) ->
     }
 
     measure_readiness(&config, leader, |_| false, deadline).ok()
-}
-
-/// Estimates a node's readiness from its status. This is the fallback for older versions, which don't measure any
-/// times.
-fn estimate_readiness(config: &Config, node: NodeId, Inspection { status, peers, .. }: &Inspection) -> Readiness {
-    let send = |request| ask(config, node, &request, Instant::now() + SLOW_NODE_TIMEOUT);
-    // The node counts as behind if a second status shows that it still hasn't applied the slots that were chosen at the
-    // time of the first.
-    let obstacle = if matches!(send(Ask::Recovery), Ok(Reply::Recovery { goes_on: true })) {
-        Some(Obstacle::Recovers)
-    } else if status.leader.is_none() && !status.leaderless {
-        Some(Obstacle::NoLeader)
-    } else if matches!(send(Ask::Status), Ok(Reply::Status(later_status)) if later_status.applied < status.chosen) {
-        Some(Obstacle::Behind)
-    } else {
-        None
-    };
-
-    let mut estimate = Readiness::unmeasured(node);
-    estimate.leader = status.leader;
-    estimate.obstacle = obstacle;
-    estimate.applied = status.applied;
-    estimate.connected = peers.iter().filter(|peer| peer.connected).map(|peer| peer.node).collect();
-    estimate
 }
 
 /// How long a query about one node waits for the leader's verdict on that node.

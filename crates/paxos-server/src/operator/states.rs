@@ -38,8 +38,7 @@ pub struct Comparison {
     pub is_status_partial: bool,
 }
 
-/// Compares the states of the nodes that responded in `inspected`. Nodes that run an older version and stores without a
-/// log are skipped.
+/// Compares the states of the nodes that responded in `inspected`. Stores without a log are skipped.
 ///
 /// If writes are still arriving, this waits one second for new digests and then falls back to the latest ones. If the
 /// state is large and no longer changing, it waits until `deadline` for the digest to be computed.

@@ -172,7 +172,7 @@ fn new_nodes_replace_a_dead_one_install_snapshots_and_detect_a_lost_disk() {
         succeeds_with_retries(&mut cluster.kv_command("put colour blue"));
         assert!(!cluster.data_dir(1).join("members.toml").exists(), "nothing new is stored before the first change");
 
-        // n3 has never run, so the leader can't know its version.
+        // n3 has never run.
         let mut n4 = JoiningNode::join(&cluster, "replace 3 4");
 
         // n3 can only find out from its peers that it was removed.

@@ -60,23 +60,26 @@ fn node_identity() -> Identity {
     Identity { node: NodeId(1), cluster, membership, protocol }
 }
 
-/// Encodes the `Hello` of a client or of the peer n2. It uses version 7 of the handshake, which has no extension
-/// fields. The `requests` target fails if nodes stop accepting this version.
+/// Encodes the `Hello` of a client or of the peer n2. The `requests` target fails if nodes stop accepting it.
 fn encode_hello(is_peer: bool, has_key: bool) -> Vec<u8> {
-    const VERSION: u16 = 7;
+    const VERSION: u16 = 8;
     const PEER_ROLE: u32 = 0;
     const CLIENT_ROLE: u32 = 1;
 
     let identity = node_identity();
-    let nonce = [9_u8; 32];
+    let nonce = *b"GCM-SIV1 and 24 bytes of a nonce";
     let common_fields = (VERSION, &identity.cluster, has_key, nonce);
 
     if is_peer {
-        encode(&(common_fields, PEER_ROLE, NodeId(2), NodeId(1), &identity.membership, &identity.protocol))
+        encode(&(common_fields, PEER_ROLE, NodeId(2), NodeId(1), &identity.membership, &identity.protocol, NODE_FIELDS))
     } else {
-        encode(&(common_fields, CLIENT_ROLE))
+        encode(&(common_fields, CLIENT_ROLE, CLIENT_FIELDS))
     }
 }
+
+/// The extension fields that a node must send: an empty cluster ID, and the one that marks a supported release.
+const NODE_FIELDS: &[(u8, &[u8])] = &[(4, &[0; 8]), (13, &[])];
+const CLIENT_FIELDS: &[(u8, &[u8])] = &[];
 
 // Names for the arguments of `encode_hello`.
 const PEER: bool = true;
@@ -86,8 +89,8 @@ const WITHOUT_KEY: bool = false;
 
 pub(super) fn handshake_seeds() -> Vec<Seed> {
     let proof = encode(&[3_u8; 32]);
-    // The fields are `Ok`, the node's ID, a flag that says that it has a key, its nonce and its proof.
-    let challenge_with_key = encode(&(0_u32, NodeId(1), 1_u8, [3_u8; 32], [4_u8; 32]));
+    // The values are `Ok`, the node's ID, a flag that says that it has a key, its nonce, its proof and its fields.
+    let challenge_with_key = encode(&(0_u32, NodeId(1), 1_u8, [3_u8; 32], [4_u8; 32], NODE_FIELDS));
     let admission = encode(&Ok::<(), String>(()));
 
     vec![
@@ -153,7 +156,7 @@ pub(super) fn fuzz_responses(input: &[u8]) {
 
 /// Encodes the challenge with which n1 accepts a `Hello` if it has no cluster key.
 fn challenge_without_key() -> Vec<u8> {
-    encode(&(0_u32, NodeId(1), 0_u8))
+    encode(&(0_u32, NodeId(1), 0_u8, NODE_FIELDS))
 }
 
 pub(super) fn response_seeds() -> Vec<Seed> {

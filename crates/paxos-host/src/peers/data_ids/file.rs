@@ -6,7 +6,7 @@
 //! paxos-known-nodes/1
 //! own 0cc175b9c0f1b6a831c399e269772661 lost
 //! n1 92eb5ffee6ae2fec3ad71c777531578f introduced knew-no-other-data
-//! n2 -                                          a peer whose version has no data IDs
+//! n2 -                                          a peer that sent no data ID
 //! n3 4a8a08f09d37b73795649038408b5f33 has-lost-earlier-data
 //! ```
 

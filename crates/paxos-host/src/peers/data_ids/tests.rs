@@ -145,7 +145,7 @@ fn peer_without_a_data_id_can_get_one_later() {
     assert_eq!(n1.introduction_for(N2).receiver, Knowledge::Unknown);
     assert!(connect(&mut n1, &mut n2));
 
-    assert_eq!(n1.check_peer(N1, N2, None), Ok(()), "the program was replaced by an old version");
+    assert_eq!(n1.check_peer(N1, N2, None), Ok(()), "the peer has stopped using data IDs");
     let with_other_id = new_ids(3, Origin::Earlier).introduction_for(N1);
     let Err(Rejection::Mismatch(reason)) = n1.check_peer(N1, N2, Some(&with_other_id)) else {
         panic!("the old ID is forgotten")

@@ -18,8 +18,6 @@ const MAX_REASON_LEN: usize = 400;
 /// A node's IDs, in a `RefCell` so that a test can hold several references to the node.
 struct Node {
     known_ids: RefCell<KnownIds<InMemoryDirectory>>,
-    /// Whether the node runs a version with cluster IDs.
-    is_upgraded: bool,
 }
 
 impl Node {
@@ -28,7 +26,6 @@ impl Node {
             known_ids: KnownIds::open(InMemoryDirectory::default(), NodeId(id), origin, unique_data_id())
                 .unwrap()
                 .into(),
-            is_upgraded: true,
         }
     }
 
@@ -45,10 +42,9 @@ impl Node {
             .replace_with(|ids| KnownIds::open(ids.directory.clone(), ids.node, origin, unique_data_id()).unwrap());
     }
 
-    /// Restarts the node with a version that has cluster IDs.
-    fn upgrade(&mut self) {
-        self.known_ids.get_mut().directory.cluster_id = None;
-        self.is_upgraded = true;
+    /// Restarts the node with the data directory of a release that didn't store a cluster ID.
+    fn restart_without_cluster_id(&self) {
+        self.known_ids.borrow_mut().directory.cluster_id = None;
         self.restart(Origin::Earlier);
     }
 
@@ -56,7 +52,7 @@ impl Node {
     fn contact_for(&self, peer: &Self, is_outgoing: bool) -> PeerContact {
         let ids = self.known_ids.borrow();
         let introduction = Some(ids.data_ids.introduction_for(peer.id()));
-        let cluster_id = self.is_upgraded.then(|| ids.cluster_id.clone());
+        let cluster_id = ids.cluster_id.clone();
         PeerContact {
             peer: self.id(),
             introduction,
@@ -67,16 +63,8 @@ impl Node {
         }
     }
 
-    /// Checks a peer as this node's version would. An old version compares only the data IDs.
     fn check_peer(&self, contact: &PeerContact) -> Result<(), HandshakeError> {
-        if self.is_upgraded {
-            return self.known_ids.borrow_mut().check_peer(contact, &mut Vec::new());
-        }
-        self.known_ids
-            .borrow_mut()
-            .check_data_ids(contact.peer, contact.introduction.as_ref())
-            .map(drop)
-            .map_err(HandshakeError::Rejected)
+        self.known_ids.borrow_mut().check_peer(contact, &mut Vec::new())
     }
 
     /// Performs one handshake, with this node as the caller.
@@ -162,11 +150,9 @@ fn later_member_rejects_another_cluster() {
 
 #[test]
 fn incoming_connections_cannot_pull_an_empty_node_into_another_cluster() {
-    for (origin, is_upgraded) in
-        [Origin::NewCluster, Origin::Lost].into_iter().flat_map(|origin| [(origin, true), (origin, false)])
-    {
-        let [mut a1, mut a2, a3] = founders();
-        let mut a4 = Node::new(4, Origin::Lost);
+    for origin in [Origin::NewCluster, Origin::Lost] {
+        let [a1, a2, a3] = founders();
+        let a4 = Node::new(4, Origin::Lost);
         connect_all(&[&a1, &a2]);
         connect_all(&[&a1, &a3]);
         connect_all(&[&a1, &a4]);
@@ -174,18 +160,15 @@ fn incoming_connections_cannot_pull_an_empty_node_into_another_cluster() {
         let [b1, b2] = founders();
         let b3 = Node::new(3, origin);
         // a1 knows its own cluster's n3, a2 has never seen it, and a4 can't know whether it has.
-        for caller in [&mut a1, &mut a2, &mut a4] {
-            caller.is_upgraded = is_upgraded;
+        for caller in [&a1, &a2, &a4] {
             assert_eq!(caller.connect_to(&b3), Err(HandshakeError::TooEarly));
         }
         assert!(!b3.has_detected_loss());
 
         connect_all(&[&b1, &b2]);
         connect_all(&[&b1, &b2, &b3]);
-        if is_upgraded {
-            for foreign_node in &[a1, a2, a4] {
-                assert_reject_each_other(foreign_node, &b3);
-            }
+        for foreign_node in &[a1, a2, a4] {
+            assert_reject_each_other(foreign_node, &b3);
         }
     }
 }
@@ -260,25 +243,20 @@ fn two_nodes_with_lost_disks_do_not_form_their_own_cluster() {
 }
 
 #[test]
-fn existing_cluster_gets_its_id_during_a_rolling_upgrade() {
-    let mut old_nodes = founders::<3>().map(|node| Node { is_upgraded: false, ..node });
+fn old_data_directories_get_matching_cluster_ids() {
+    let [a1, a2, a3] = founders();
     let [b1, b2, b3] = founders();
-    connect_all(&old_nodes.each_ref());
+    connect_all(&[&a1, &a2, &a3]);
     connect_all(&[&b1, &b2, &b3]);
 
-    // n3 is down while n4 and n5 join and while the other nodes are upgraded.
-    let mut n4 = Node { is_upgraded: false, ..Node::new(4, Origin::Lost) };
-    let n5 = Node::new(5, Origin::Lost);
-    connect_all(&[&old_nodes[0], &old_nodes[1], &n4, &n5]);
-    assert_reject_each_other(&n5, &b3);
+    // n3 is down while n4 joins.
+    let a4 = Node::new(4, Origin::Lost);
+    connect_all(&[&a1, &a2, &a4]);
 
-    n4.upgrade();
-    assert_reject_each_other(&n4, &b3);
-    for index in 0..2 {
-        old_nodes[index].upgrade();
-        connect_all(&[&old_nodes[0], &old_nodes[1], &n4, &n5]);
+    for node in [&a1, &a2, &a3, &a4] {
+        node.restart_without_cluster_id();
     }
-
-    old_nodes[2].upgrade();
-    connect_all(&[&old_nodes[2], &n4, &n5]);
+    assert_reject_each_other(&a4, &b3);
+    connect_all(&[&a3, &a4]);
+    connect_all(&[&a1, &a2, &a3, &a4]);
 }

@@ -45,9 +45,9 @@ async fn replayed_bytes_are_rejected_on_any_connection() {
 
     // Perform the handshake by hand, so that we can record every byte that this client sends.
     let mut client = Channel::new(TcpStream::connect(spawn_listener(&listener).await).await.unwrap());
-    let caller = CallerHandshake::new("test", Some(&key), Role::Client, None).unwrap();
+    let caller = CallerHandshake::new("test", Some(&key), Role::Client, Fields::default()).unwrap();
     client.stream.write_all(caller.hello_frame()).await.unwrap();
-    let reply = paxos_codec::decode(&client.read_payload().await.unwrap()).unwrap();
+    let reply = Challenge::decode(&client.read_payload().await.unwrap()).unwrap();
     let outcome = caller.verify_reply(reply).unwrap();
     let proof = outcome.proof_frame.unwrap();
     let mut outbound = Outbound::new(outcome.outgoing);

@@ -5,10 +5,7 @@
 //! *testimony*.
 
 use super::*;
-use crate::{
-    KnownNodes, Origin,
-    link::{Fields, SILENCE_TIMEOUT},
-};
+use crate::{KnownNodes, Origin, link::SILENCE_TIMEOUT};
 
 /// n1 sends no protocol messages here, like a leader whose votes go only to itself.
 #[tokio::test]
@@ -70,24 +67,6 @@ async fn an_old_copy_of_a_joined_node_is_not_mistaken_for_a_lost_disk() {
         let old_copy = start_node(2, &copy_directory, Origin::Earlier);
         assert!(link_to_n1(old_copy.clone(), address.clone(), SILENCE_TIMEOUT).connect().await.is_err());
         assert!(old_copy.pasts.old_copy().unwrap().to_string().contains("its command number 5"));
-    }
-}
-
-/// Older versions close the connection if a heartbeat isn't empty.
-#[tokio::test]
-async fn a_peer_that_sends_no_testimony_gets_empty_heartbeats() {
-    let context = node_context(1, None);
-    context.pasts.record_own_past(Past::proposed(5));
-    let Identity { membership, protocol, .. } = context.identity.clone();
-    let (listener, _inbox) = new_listener(context, 1000);
-
-    let role = Role::Peer { id: NodeId(2), to: NodeId(1), membership, protocol };
-    let mut channel = Channel::new(TcpStream::connect(spawn_listener(&listener).await).await.unwrap());
-    let fields = Fields::new(&node_context(2, None).read_state(|handshake| handshake.reply(None)));
-    channel.initiate_handshake(&CallerHandshake::new("test", None, role, Some(fields)).unwrap()).await.unwrap();
-
-    for _ in 0..3 {
-        assert_eq!(channel.read_payload().await.unwrap(), []);
     }
 }
 

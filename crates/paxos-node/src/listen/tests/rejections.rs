@@ -7,7 +7,6 @@ use std::{
     task::{Context, Wake, Waker},
 };
 
-use paxos_codec::decode;
 use paxos_host::peers::OWN_PEERS_ONLY_PERIOD;
 
 use super::*;
@@ -15,8 +14,6 @@ use crate::{KnownNodes, Origin, Roster, link::Admission};
 
 /// The reason with which a peer rejects a node that is no longer a member.
 const REMOVED_MESSAGE: &str = "n2 was removed from the cluster";
-/// The reason with which a node that supports only version 7 of the handshake rejects version 8.
-const OLDER_VERSION_MESSAGE: &str = "it speaks version 8 of the protocol, this node speaks 7";
 
 /// Returns the context for a node whose cluster supports membership changes.
 fn context_with_roster(node: u8, key: Option<&Key>) -> NodeContext {
@@ -129,64 +126,15 @@ async fn a_program_without_the_key_cannot_remove_a_node() {
     }
 }
 
-/// Older versions don't send field 4 (the cluster ID), so their admissions carry no proof.
+/// A rejection that anyone can send must not make a node retry with an older handshake, which has fewer checks.
 #[tokio::test]
-async fn a_rejection_across_versions_counts_only_from_the_expected_peer() {
+async fn a_rejection_of_the_version_causes_no_downgrade() {
     let key = Key::generate().unwrap();
-    for node in [1, 3] {
-        let (listener, _) = new_listener(node_context(node, Some(&key)), 1000);
-        let address = spawn_listener(&listener).await;
-        let address = spawn_forging_proxy(address, to_frame(&Admission::Err(REMOVED_MESSAGE.into())).unwrap()).await;
-        let Identity { node: id, membership, protocol, .. } = node_context(2, None).identity;
-        let role = Role::Peer { id, to: NodeId(1), membership, protocol };
-        let empty_fields = decode(&[0; 8]).unwrap(); // a list of length 0
-        let caller = CallerHandshake::new("test", Some(&key), role, Some(empty_fields)).unwrap();
+    let (address, versions) = spawn_rejecting_server("it speaks version 8 of the protocol, this node speaks 7").await;
 
-        let error =
-            Channel::new(TcpStream::connect(address).await.unwrap()).initiate_handshake(&caller).await.unwrap_err();
-        assert_eq!(error.to_string(), REMOVED_MESSAGE);
-        assert_eq!(matches!(error, ReadError::RejectedByPeer(_)), node == 1);
-    }
-}
-
-#[tokio::test]
-async fn version_7_is_tried_only_if_the_peer_may_be_running_it() {
-    let key = Key::generate().unwrap();
-    let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
-    let start_node = |node: u8| {
-        let known_nodes =
-            KnownNodes::open(&directories[usize::from(node) - 1], NodeId(node), Origin::NewCluster).unwrap();
-        NodeContext { known_nodes: Some(known_nodes), ..node_context(node, Some(&key)) }
-    };
-    let versions_tried = async |context: &NodeContext| {
-        let (address, versions) = spawn_rejecting_server(OLDER_VERSION_MESSAGE).await;
-        assert!(link_to_n1(context.clone(), address.into(), WAIT_LIMIT).connect().await.is_err());
-        versions.lock().unwrap().clone()
-    };
-
-    // Once n2 has reached n1 with version 8, it no longer falls back to version 7.
-    let (n1_listener, _) = new_listener(start_node(1), 1000);
-    let n1_address = spawn_listener(&n1_listener).await;
-    for n2 in [start_node(2), node_context(2, Some(&key))] {
-        assert_eq!(versions_tried(&n2).await, [8, 7]);
-        assert!(link_to_n1(n2.clone(), n1_address.into(), WAIT_LIMIT).connect().await.is_ok());
-        assert_eq!(versions_tried(&n2).await, [8]);
-    }
-
-    let n2 = start_node(2);
-    assert_eq!(versions_tried(&n2).await, [8], "also after a restart");
-
-    // The operator has downgraded n1 to version 7, and n1 now calls n2.
-    let (n2_listener, _inbox) =
-        new_listener_with(n2.clone(), 1000, |listener| listener.initial_peers = NodeSet::only(NodeId(1)));
-    let Identity { node: id, membership, protocol, .. } = node_context(1, None).identity;
-    let caller =
-        CallerHandshake::new("test", Some(&key), Role::Peer { id, to: NodeId(2), membership, protocol }, None).unwrap();
-    Channel::new(TcpStream::connect(spawn_listener(&n2_listener).await).await.unwrap())
-        .initiate_handshake(&caller)
-        .await
-        .unwrap();
-    assert_eq!(versions_tried(&n2).await, [8, 7]);
+    assert!(link_to_n1(node_context(2, Some(&key)), address.into(), WAIT_LIMIT).connect().await.is_err());
+    assert!(matches!(connect_client(address, Some(&key)).await, Err(ClientError::Refused(_))));
+    assert_eq!(*versions.lock().unwrap(), [8, 8]);
 }
 
 #[test]
@@ -201,7 +149,7 @@ fn a_rejection_wakes_the_links_but_replying_to_a_hello_does_not() {
 
     let context = context_with_roster(2, None);
     let flag = Arc::new(WakeFlag(OnceLock::new()));
-    let mut disconnection = pin!(context.wait_until_must_disconnect(NodeId(1)));
+    let mut disconnection = pin!(context.wait_for_removal(NodeId(1)));
     assert!(disconnection.as_mut().poll(&mut Context::from_waker(&Waker::from(Arc::clone(&flag)))).is_pending());
 
     context.read_state(|handshake| handshake.reply(None));

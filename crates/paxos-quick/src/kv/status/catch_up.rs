@@ -92,7 +92,6 @@ impl ProgressSample {
 
         let max_applied = applied.values().max().copied().unwrap_or(0);
         let lagging_nodes = applied.iter().filter(|(_, slot)| **slot < max_applied).map(|(node, _)| *node);
-        // Nodes that run an older version don't respond to this request, so only their slots are measured.
         let replies = ask_all(config, lagging_nodes, &Ask::Progress, deadline).into_iter();
         let snapshot_progress = |reply| match reply {
             Ok(Reply::Progress { received, total }) if total > 0 => Some((received, total)),

@@ -1,7 +1,7 @@
 //! Tests that both ends negotiate the same algorithm for their frames, and that an attacker can't downgrade it.
 //!
 //! An end *offers* AES-GCM-SIV tags by starting its handshake nonce with [`GCM_SIV_OFFER`], and encryption by
-//! continuing with [`ENCRYPTION_OFFER`]. If an end offers neither, they use HMAC.
+//! continuing with [`ENCRYPTION_OFFER`]. `releases.rs` tests an end that offers neither.
 
 use tokio::{
     io::{DuplexStream, duplex},
@@ -12,34 +12,28 @@ use super::*;
 use crate::{
     Leases, Stats,
     link::{
-        Outbound, PeerVersions, SharedPasts,
+        Outbound, SharedPasts,
         auth::{ENCRYPTION_OFFER, GCM_SIV_OFFER},
     },
 };
 
-/// Returns a nonce from each version that has its own algorithm, oldest first.
-fn nonces_of_all_versions() -> [Nonce; 3] {
-    [[7; 32], *b"GCM-SIV1 and 24 bytes of a nonce", new_nonce().unwrap()]
+/// Returns a nonce from each supported version that has its own algorithm, oldest first.
+fn nonces_of_all_versions() -> [Nonce; 2] {
+    [*b"GCM-SIV1 and 24 bytes of a nonce", new_nonce().unwrap()]
 }
 
 fn has_both_offers(nonce: &Nonce) -> bool {
     nonce.starts_with(&[*GCM_SIV_OFFER, *ENCRYPTION_OFFER].concat())
 }
 
-/// Returns a client's handshake fields in version 8 (an empty list) and in version 7 (none). Anyone can force a client
-/// to fall back to version 7.
-fn fields_of_both_versions() -> [Option<Fields>; 2] {
-    [Some(Fields::default()), None]
-}
-
 /// Returns the caller's and the node's end of an in-memory connection.
-fn channel_pair() -> (Channel<DuplexStream>, Channel<DuplexStream>) {
+pub(super) fn channel_pair() -> (Channel<DuplexStream>, Channel<DuplexStream>) {
     let (caller, node) = duplex(4 * MAX_HANDSHAKE_BYTES);
     (Channel::new(caller), Channel::new(node))
 }
 
 /// Performs the handshake as node n1, which admits every caller that holds the key.
-async fn accept_as_node(mut channel: Channel<DuplexStream>) -> Result<Channel<DuplexStream>, ReadError> {
+pub(super) async fn accept_as_node(mut channel: Channel<DuplexStream>) -> Result<Channel<DuplexStream>, ReadError> {
     let node = NodeId(1);
     let [cluster, membership, protocol] = ["ours", "", ""].map(String::from);
     let context = NodeContext {
@@ -48,7 +42,6 @@ async fn accept_as_node(mut channel: Channel<DuplexStream>) -> Result<Channel<Du
         known_nodes: None,
         leases: Leases::default(),
         roster: None,
-        versions: PeerVersions::default(),
         pasts: SharedPasts::new(node, None),
         stats: Stats::new([]),
     };
@@ -65,22 +58,17 @@ fn first_frame(authenticator: Authenticator) -> Vec<u8> {
 
 #[tokio::test]
 async fn a_node_offers_encryption_and_uses_the_algorithm_that_the_caller_supports() {
-    for (fields, caller_nonce) in fields_of_both_versions()
-        .into_iter()
-        .flat_map(|fields| nonces_of_all_versions().map(|nonce| (fields.clone(), nonce)))
-    {
+    for caller_nonce in nonces_of_all_versions() {
         let (mut caller, node) = channel_pair();
-        let hello = Hello::new("ours", true, caller_nonce, Role::Client, fields.clone()).to_frame().unwrap();
+        let hello = Hello::new("ours", true, caller_nonce, Role::Client, Fields::default()).to_frame().unwrap();
 
         let run_caller = async {
             caller.stream.write_all(&hello).await.unwrap();
-            let challenge =
-                Challenge::decode(&caller.read_payload().await.unwrap(), fields.is_some()).unwrap().unwrap();
+            let challenge = Challenge::decode(&caller.read_payload().await.unwrap()).unwrap().unwrap();
             let (node_nonce, _) = challenge.keyed.unwrap();
             assert!(has_both_offers(&node_nonce));
 
-            let secret =
-                derive_secret(&test_key(), &hello[FRAME_HEADER..], NodeId(1), node_nonce, challenge.fields.as_ref());
+            let secret = derive_secret(&test_key(), &hello[FRAME_HEADER..], NodeId(1), node_nonce, &challenge.fields);
             caller.write_frame(to_frame(&secret.proof(Side::Caller))).await.unwrap();
             secret
         };
@@ -93,15 +81,13 @@ async fn a_node_offers_encryption_and_uses_the_algorithm_that_the_caller_support
 
 #[test]
 fn a_caller_offers_encryption_and_uses_the_algorithm_that_the_node_supports() {
-    for (fields, node_nonce) in fields_of_both_versions()
-        .into_iter()
-        .flat_map(|fields| nonces_of_all_versions().map(|nonce| (fields.clone(), nonce)))
-    {
-        let caller = CallerHandshake::new("ours", Some(&test_key()), Role::Client, fields.clone()).unwrap();
+    for node_nonce in nonces_of_all_versions() {
+        let caller = CallerHandshake::new("ours", Some(&test_key()), Role::Client, Fields::default()).unwrap();
         let hello = &caller.hello_frame()[FRAME_HEADER..];
         assert!(has_both_offers(&Hello::decode(hello).unwrap().nonce));
 
-        let secret = derive_secret(&test_key(), hello, NodeId(1), node_nonce, fields.as_ref());
+        let fields = sample_fields(1);
+        let secret = derive_secret(&test_key(), hello, NodeId(1), node_nonce, &fields);
         let keyed = Some((node_nonce, secret.proof(Side::Node)));
         let outcome = caller.verify_reply(Ok(Challenge { node: NodeId(1), keyed, fields })).unwrap();
 
@@ -111,39 +97,35 @@ fn a_caller_offers_encryption_and_uses_the_algorithm_that_the_node_supports() {
 }
 
 #[tokio::test]
-async fn removing_an_offer_in_transit_breaks_the_handshake() {
-    let offer_starts = [0, GCM_SIV_OFFER.len()];
-    for (fields, offer_start) in
-        fields_of_both_versions().into_iter().flat_map(|fields| offer_starts.map(|start| (fields.clone(), start)))
-    {
-        for (corrupt_caller_offer, corrupt_node_offer) in [(false, false), (true, false), (false, true), (true, true)] {
-            let caller = CallerHandshake::new("ours", Some(&test_key()), Role::Client, fields.clone()).unwrap();
-            let (mut attacker, node) = channel_pair();
+async fn removing_the_offer_of_encryption_in_transit_breaks_the_handshake() {
+    let offer_start = GCM_SIV_OFFER.len();
+    for (corrupt_caller_offer, corrupt_node_offer) in [(false, false), (true, false), (false, true), (true, true)] {
+        let caller = CallerHandshake::new("ours", Some(&test_key()), Role::Client, Fields::default()).unwrap();
+        let (mut attacker, node) = channel_pair();
 
-            // The attacker relays the handshake, and removes an offer by flipping a bit in the nonce's prefix.
-            let relay = async {
-                let mut hello = Hello::decode(&caller.hello_frame()[FRAME_HEADER..]).unwrap();
-                hello.nonce[offer_start] ^= u8::from(corrupt_caller_offer);
-                attacker.write_frame(hello.to_frame()).await.unwrap();
+        // The attacker relays the handshake, and removes an offer by flipping a bit in the nonce's prefix.
+        let relay = async {
+            let mut hello = Hello::decode(&caller.hello_frame()[FRAME_HEADER..]).unwrap();
+            hello.nonce[offer_start] ^= u8::from(corrupt_caller_offer);
+            attacker.write_frame(hello.to_frame()).await.unwrap();
 
-                let mut challenge = caller.decode_reply(&attacker.read_payload().await.unwrap()).unwrap().unwrap();
-                let (nonce, node_proof) = challenge.keyed.as_mut().unwrap();
-                nonce[offer_start] ^= u8::from(corrupt_node_offer);
+            let mut challenge = Challenge::decode(&attacker.read_payload().await.unwrap()).unwrap().unwrap();
+            let (nonce, node_proof) = challenge.keyed.as_mut().unwrap();
+            nonce[offer_start] ^= u8::from(corrupt_node_offer);
 
-                // If the caller refuses to send a proof, the attacker tries sending the node's own proof back.
-                let reflected_proof = to_frame(node_proof).unwrap();
-                let proof = caller.verify_reply(Ok(challenge)).map(|outcome| outcome.proof_frame.unwrap());
-                attacker.stream.write_all(proof.as_ref().unwrap_or(&reflected_proof)).await.unwrap();
-                proof
-            };
+            // If the caller refuses to send a proof, the attacker tries sending the node's own proof back.
+            let reflected_proof = to_frame(node_proof).unwrap();
+            let proof = caller.verify_reply(Ok(challenge)).map(|outcome| outcome.proof_frame.unwrap());
+            attacker.stream.write_all(proof.as_ref().unwrap_or(&reflected_proof)).await.unwrap();
+            proof
+        };
 
-            let (caller_result, node_result) = join!(relay, accept_as_node(node));
-            let is_unchanged = !corrupt_caller_offer && !corrupt_node_offer;
-            assert_eq!(
-                [caller_result.is_ok(), node_result.is_ok()],
-                [is_unchanged; 2],
-                "{fields:?}, {offer_start}, {corrupt_caller_offer}, {corrupt_node_offer}"
-            );
-        }
+        let (caller_result, node_result) = join!(relay, accept_as_node(node));
+        let is_unchanged = !corrupt_caller_offer && !corrupt_node_offer;
+        assert_eq!(
+            [caller_result.is_ok(), node_result.is_ok()],
+            [is_unchanged; 2],
+            "{corrupt_caller_offer}, {corrupt_node_offer}"
+        );
     }
 }
