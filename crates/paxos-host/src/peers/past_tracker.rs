@@ -152,8 +152,8 @@ impl PastTracker {
     }
 
     /// Checks the testimony of a peer that has authenticated itself and belongs to this cluster. The testimony is
-    /// `None` if the peer's `Hello` had no room for it. Whatever either node knows about a disk that the other has since
-    /// lost is ignored.
+    /// `None` if the peer's `Hello` had no room for it. Whatever either node knows about a disk that the other has
+    /// since lost is ignored.
     ///
     /// Returns what the peer is missing, if anything. An error explains that this node has an old copy of its data.
     pub(super) fn check_peer(

@@ -1,20 +1,15 @@
-//! Tests real Multi-Paxos nodes when one of them loses its disk, runs an earlier version, or stops while it is the
-//! leader.
+//! Tests real Multi-Paxos nodes when one of them loses its disk or stops while it is the leader, and how they batch
+//! commands.
 
 use std::{
     collections::BTreeMap,
-    fs,
-    io::{Read, Write},
-    net::TcpListener,
-    sync::{Arc, Mutex},
-    thread,
+    fs, thread,
     time::{Duration, Instant},
 };
 
-use paxos_codec::{Frames, decode_first};
 use paxos_messages::{
     Timed, Timeouts, Tunable as _, Tuning,
-    multi::{Entry, Message, Output, Record, Request},
+    multi::{Entry, Output, Record, Request},
 };
 use paxos_multi::{Options, Replica};
 use paxos_node::{Beginning, Connection, KnownNodes, Matching, Node, NodeData, Peers};
@@ -22,7 +17,7 @@ use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
 use paxos_testbed::{WAIT_LIMIT, eventually};
 
-use crate::{ClusterLayout, frame, identity};
+use crate::{ClusterLayout, identity};
 
 type MultiReplica = Replica<String>;
 /// A node and its record of the data directories' IDs, which reports whether it has lost its data.
@@ -149,60 +144,19 @@ async fn elect_and_propose_concurrently(node @ (leader, _): &RunningNode) -> BTr
     peer_counts().map(|(peer, counts)| (peer, counts.sent - initial_counts[&peer].sent)).collect()
 }
 
-/// Acts as a node from the release before *joined* messages, which combine several messages into one. It accepts
-/// connections and collects the messages that arrive.
-fn run_legacy_peer(listener: &TcpListener, messages: &Mutex<Vec<Message<String>>>) {
-    for stream in listener.incoming() {
-        let mut stream = stream.unwrap();
-        let mut frames = Frames::default();
-        let mut buffer = vec![0; 1 << 16];
-        let mut is_handshake_done = false;
-
-        while let Ok(length @ 1..) = stream.read(&mut buffer) {
-            let mut unread = &buffer[..length];
-            while let Some(mut payload) = frames.pull(&mut unread).unwrap() {
-                if is_handshake_done {
-                    let mut messages = messages.lock().unwrap();
-                    while !payload.is_empty() {
-                        messages.push(decode_first(&mut payload).unwrap());
-                    }
-                } else {
-                    is_handshake_done = true;
-                    // Accept the caller by replying `Ok` as n2.
-                    let ok_variant = 0_u32;
-                    let has_key = false;
-                    let extension_fields = BTreeMap::<u8, Vec<u8>>::new();
-                    stream.write_all(&frame(&(ok_variant, NodeId(2), has_key, extension_fields))).unwrap();
-                }
-            }
-        }
-    }
-}
-
 #[tokio::test]
-async fn commands_are_batched_into_messages_except_for_a_legacy_peer() {
+async fn commands_are_batched_into_messages() {
     let endless_timeout = 10 * WAIT_LIMIT..=10 * WAIT_LIMIT; // keeps the nodes from starting elections on their own
-    let mut layout = ClusterLayout::new();
+    let layout = ClusterLayout::new();
     let timeouts = Timeouts { election: endless_timeout, ..Timeouts::default() };
 
-    // n2 is a legacy peer that only records what it receives.
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let messages = Arc::new(Mutex::new(Vec::new()));
-    layout.addresses.insert(NodeId(2), listener.local_addr().unwrap());
-    let peer_messages = Arc::clone(&messages);
-    thread::spawn(move || run_legacy_peer(&listener, &peer_messages));
-
-    let [leader, n3] = [1, 3].map(|id| start_node(&layout, &timeouts, id, Beginning::NewCluster));
+    let [leader, n2, n3] = [1, 2, 3].map(|id| start_node(&layout, &timeouts, id, Beginning::NewCluster));
     let sent_counts = elect_and_propose_concurrently(&leader).await;
-    assert!(sent_counts[&NodeId(3)] < CONCURRENT_COMMANDS as u64 / 2, "{sent_counts:?}");
-    for node in [leader, n3] {
+    assert!(sent_counts.values().all(|count| *count < CONCURRENT_COMMANDS as u64 / 2), "{sent_counts:?}");
+
+    for node in [leader, n2, n3] {
         stop_node(node);
     }
-
-    // The legacy peer must have received proposals, but no joined messages.
-    let messages = messages.lock().unwrap();
-    assert!(messages.iter().all(|message| message.parts().is_none()), "{messages:?}");
-    assert!(messages.iter().any(|message| matches!(message, Message::Accept { .. })), "{messages:?}");
 }
 
 /// The minimum election timeout is longer than the test's time limit, so only the closed connections can trigger the

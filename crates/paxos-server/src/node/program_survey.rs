@@ -22,7 +22,7 @@ use std::{
 };
 
 use paxos_kv::{Program, Reply, Survey};
-use paxos_node::{Address, Client, ClientError, Key, Roster, Stats};
+use paxos_node::{Address, Client, Key, Roster, Stats};
 use paxos_process::{NodeId, NodeSet};
 use tokio::sync::oneshot;
 use tracing::{info, warn};
@@ -273,7 +273,7 @@ fn check_against_peers(settings: &Settings, program: &Program) -> Result<(), Nod
     Ok(())
 }
 
-/// Asks `peer` which program it runs. A peer that is too old to understand the query gets the default program.
+/// Asks `peer` which program it runs.
 fn ask_for_program(
     peer: NodeId,
     address: &Address,
@@ -284,10 +284,7 @@ fn ask_for_program(
     let connect = |address, deadline| Client::operate(address, cluster, key, deadline);
     let mut client = address.reach(deadline, connect).ok().filter(|client| client.node() == peer)?;
 
-    match client.ask(&WireRequest::from(Question::Program), deadline) {
-        Err(ClientError::Dismissed(_)) => Some(Program::default()),
-        reply => unpack(&reply.ok()?).ok()?,
-    }
+    unpack(&client.ask(&WireRequest::from(Question::Program), deadline).ok()?).ok()?
 }
 
 /// Returns each connected peer with the number of its connection.
