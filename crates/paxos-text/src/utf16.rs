@@ -1,75 +1,63 @@
 //! Converts UTF-16 text, which PowerShell and Notepad can produce, to UTF-8.
 
-use std::{
-    io::{self, BufRead, Cursor, Read},
-    ops::Range,
-};
+use std::io::{self, BufRead, Cursor, Read};
 
-/// Wraps `source` in a reader that yields UTF-8. UTF-16 input is converted as it is read, and any other input is passed
-/// through unchanged. A leading byte order mark is preserved. If UTF-16 input is malformed, the reader yields the text
-/// up to that point and then fails with [`InvalidData`](io::ErrorKind::InvalidData).
+use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8};
+
+/// Wraps `source` in a reader that yields UTF-8. Input that starts with a UTF-16 byte order mark is converted as it is
+/// read, and any other input is passed through unchanged. The mark is preserved. If UTF-16 input is malformed, the
+/// reader yields the text up to that point and then fails with [`InvalidData`](io::ErrorKind::InvalidData).
 ///
 /// # Errors
 ///
-/// If the first bytes of `source` can't be read.
+/// If the first bytes of `source` can't be read, or if they look like UTF-16 without a byte order mark.
 pub fn as_utf8<'a>(mut source: impl BufRead + 'a) -> io::Result<Box<dyn BufRead + 'a>> {
     let mut first_bytes = Vec::new();
     source.by_ref().take(4).read_to_end(&mut first_bytes)?;
-    let decode_unit = detect_utf16(&first_bytes);
 
+    // ASCII characters in UTF-16 are also valid UTF-8, so a parser would only report a confusing syntax error.
+    if let [1..=255, 0, 1..=255, 0] | [0, 1..=255, 0, 1..=255] = first_bytes[..] {
+        let message = "the text looks like UTF-16 without a byte order mark. Save it with the UTF-8 encoding";
+        return Err(io::Error::new(io::ErrorKind::InvalidData, message));
+    }
+
+    let encoding = Encoding::for_bom(&first_bytes).map_or(UTF_8, |(encoding, _)| encoding);
     // Put the inspected bytes back in front of the rest of the input.
     let source = Cursor::new(first_bytes).chain(source);
-    Ok(match decode_unit {
-        Some(decode_unit) => {
-            Box::new(Utf16Reader { source, decode_unit, chunk: Cursor::default(), is_malformed: false })
-        }
-        None => Box::new(source),
-    })
-}
-
-/// A function that decodes a UTF-16 code unit from two bytes, in either little-endian or big-endian order.
-type UnitDecoder = fn([u8; 2]) -> u16;
-
-/// Detects UTF-16 from the first bytes of a text, and returns the decoder for its byte order. UTF-16 text is recognised
-/// by a byte order mark or by two leading ASCII characters. In the second case every other byte is 0, which doesn't
-/// occur in UTF-8 text.
-fn detect_utf16(first_bytes: &[u8]) -> Option<UnitDecoder> {
-    match first_bytes {
-        [0xff, 0xfe, ..] | [1..=255, 0, 1..=255, 0] => Some(u16::from_le_bytes),
-        [0xfe, 0xff, ..] | [0, 1..=255, 0, 1..=255] => Some(u16::from_be_bytes),
-        _ => None,
+    if encoding == UTF_8 {
+        return Ok(Box::new(source));
     }
+
+    let decoder = encoding.new_decoder_without_bom_handling();
+    Ok(Box::new(Utf16Reader { source, decoder, chunk: Cursor::default(), is_finished: false, is_malformed: false }))
 }
 
-/// A reader that converts UTF-16 to UTF-8, one chunk at a time.
+/// Adapts a [`Decoder`] to [`BufRead`]. The adapter in `encoding_rs_io` would replace malformed input with U+FFFD, and
+/// so silently change a value in a script or a history.
 struct Utf16Reader<R> {
     source: R,
-    decode_unit: UnitDecoder,
+    decoder: Decoder,
     /// The current chunk, already converted to UTF-8.
-    chunk: Cursor<String>,
+    chunk: Cursor<Vec<u8>>,
+    /// Whether the current chunk is the last one.
+    is_finished: bool,
     /// Whether the input that follows the current chunk is malformed.
     is_malformed: bool,
 }
 
 impl<R: BufRead> Utf16Reader<R> {
-    /// Reads and converts the next chunk of the input.
+    /// Converts the next chunk of the input. The chunk is empty if only part of a character has arrived.
     fn convert_next_chunk(&mut self) -> io::Result<()> {
-        let mut bytes = Vec::new();
-        self.source.by_ref().take(CHUNK_BYTES).read_to_end(&mut bytes)?;
+        let input = self.source.fill_buf()?;
+        let is_last = input.is_empty();
+        let mut output = vec![0; CHUNK_BYTES];
+        let (result, read, written) = self.decoder.decode_to_utf8_without_replacement(input, &mut output, is_last);
+        self.source.consume(read);
 
-        // If the chunk ends with the first half of a surrogate pair, read the second half too.
-        let is_high_surrogate = |unit_bytes: &[u8; 2]| HIGH_SURROGATES.contains(&(self.decode_unit)(*unit_bytes));
-        if bytes.last_chunk().is_some_and(is_high_surrogate) {
-            self.source.by_ref().take(2).read_to_end(&mut bytes)?;
-        }
-
-        // Decode up to the first invalid code unit. If any bytes are left over, the input is malformed.
-        let (byte_pairs, _) = bytes.as_chunks();
-        let units = byte_pairs.iter().copied().map(self.decode_unit);
-        let text: String = char::decode_utf16(units).map_while(Result::ok).collect();
-        let decoded_bytes = 2 * text.encode_utf16().count();
-        self.is_malformed = decoded_bytes < bytes.len();
-        self.chunk = Cursor::new(text);
+        output.truncate(written);
+        self.chunk = Cursor::new(output);
+        self.is_malformed = matches!(result, DecoderResult::Malformed(..));
+        self.is_finished = is_last || self.is_malformed;
         Ok(())
     }
 }
@@ -78,7 +66,7 @@ impl<R: BufRead> BufRead for Utf16Reader<R> {
     /// Returns the unread part of the current chunk, converting another chunk if necessary. Malformed input is reported
     /// only after all the valid text before it has been read.
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
-        if self.chunk.fill_buf()?.is_empty() && !self.is_malformed {
+        while self.chunk.fill_buf()?.is_empty() && !self.is_finished {
             self.convert_next_chunk()?;
         }
         if self.chunk.fill_buf()?.is_empty() && self.is_malformed {
@@ -103,11 +91,8 @@ impl<R: BufRead> Read for Utf16Reader<R> {
     }
 }
 
-/// The number of bytes to convert at a time. It is even, so a chunk never ends in the middle of a code unit.
-const CHUNK_BYTES: u64 = 8 << 10;
-
-/// The code units that form the first half of a surrogate pair.
-const HIGH_SURROGATES: Range<u16> = 0xd800..0xdc00;
+/// The maximum length of a converted chunk.
+const CHUNK_BYTES: usize = 8 << 10;
 
 #[cfg(test)]
 mod tests {
@@ -123,7 +108,7 @@ mod tests {
         // The surrogate pairs start at both even and odd code units, so some of them straddle a chunk boundary.
         let long_text = format!("\u{feff}{}a{}", "😀é\n".repeat(5_000), "😀é\n".repeat(5_000));
 
-        for text in ["\u{feff}", "\u{feff}x", "\u{feff}put colour “light blue”\r\n", "no mark\n", &long_text] {
+        for text in ["\u{feff}", "\u{feff}x", "\u{feff}put colour “light blue”\r\n", &long_text] {
             for encode_unit in [u16::to_le_bytes, u16::to_be_bytes] {
                 let bytes = to_utf16(text, encode_unit);
                 let mut output = String::new();
@@ -132,6 +117,14 @@ mod tests {
                 as_utf8(source).unwrap().read_to_string(&mut output).unwrap();
                 assert_eq!(output, text);
             }
+        }
+    }
+
+    #[test]
+    fn utf16_without_a_byte_order_mark_is_rejected() {
+        for encode_unit in [u16::to_le_bytes, u16::to_be_bytes] {
+            let error = as_utf8(&to_utf16("no mark\n", encode_unit)[..]).err().unwrap();
+            assert!(error.to_string().contains("without a byte order mark. Save it with the UTF-8 encoding"));
         }
     }
 

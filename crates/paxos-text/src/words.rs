@@ -1,6 +1,4 @@
-//! Parses commands that users type, handling shell-style quotes, comments and durations.
-
-use std::time::Duration;
+//! Parses commands that users type, handling shell-style quotes and comments.
 
 /// One word of a command, together with the text that follows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,34 +59,6 @@ pub fn without_comment(command: &str) -> &str {
     }
 
     command
-}
-
-/// Parses a duration with a unit, such as `300ms`, `5s`, `1.5s` or `2m`. It also accepts the `Debug` output of a
-/// [`Duration`].
-///
-/// # Errors
-///
-/// If the number or the unit is invalid. The error is a message for the user.
-pub fn duration(text: &str) -> Result<Duration, String> {
-    let number_length =
-        text.len() - text.trim_start_matches(|character: char| character.is_ascii_digit() || character == '.').len();
-    let (number, unit) = text.split_at(number_length);
-
-    let seconds_per_unit = match unit {
-        "ns" => 1e-9,
-        "us" | "µs" => 1e-6,
-        "ms" => 1e-3,
-        "s" => 1.0,
-        "m" => 60.0,
-        _ => return Err("expected a number followed by a unit (ms, s or m), such as 300ms or 5s".into()),
-    };
-
-    let number = number.parse::<f64>().ok().filter(|number| *number <= f64::from(u32::MAX));
-    let number = number.ok_or_else(|| {
-        format!("invalid duration {text:?}: expected a number from 0 to {} before the unit", u32::MAX)
-    })?;
-
-    Ok(Duration::from_secs_f64(number * seconds_per_unit))
 }
 
 /// Returns the closing quote that matches `quote`, or `None` if `quote` isn't an opening quote. Curly quotes are

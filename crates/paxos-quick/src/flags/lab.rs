@@ -270,10 +270,11 @@ letters, an upload number and the extension `.rs.txt` are accepted. If a file ha
 identify the lab. When there are several uploads, the one with the highest number is graded, and the `note` field \
 says so.
 
-Files can be encoded in UTF-8, UTF-16 or Latin-1 and nested up to four folders deep. A student can also submit the \
-whole `cargo paxos lab` folder, in which case only its `src` is read. An answer is a single file, so it can't include \
-its own manifest or build script. Hidden files and `__MACOSX` are ignored. Archives and symbolic links are not read, \
-and the student's result gives this as the reason.
+Files can be encoded in UTF-8, or in UTF-16 with a byte order mark. Latin-1 also works if only comments and strings \
+use its accented letters. Files can be nested up to four folders deep. A student can also submit the whole `cargo \
+paxos lab` folder, in which case only its `src` is read. An answer is a single file, so it can't include its own \
+manifest or build script. Hidden files and `__MACOSX` are ignored. Archives and symbolic links are not read, and the \
+student's result gives this as the reason.
 
 If a run breaks an answer, it is saved under `graded` in the grader's folder. That folder, which you set with --dir, \
 must be separate from the answers. A student can reproduce a lab 13 run with `cargo paxos lab replay FILE`. The \

@@ -135,26 +135,6 @@ pub fn seconds(range: RangeInclusive<u64>) -> impl Fn(&str) -> Result<u64, Strin
     }
 }
 
-/// Parses a duration in etcd's syntax, which can combine several units: `0`, `5s`, `1h30m`.
-pub(crate) fn etcd_duration(text: &str) -> Result<Duration, String> {
-    let mut rest = if text == "0" { "" } else { text };
-    let mut total = Duration::ZERO;
-
-    while !rest.is_empty() {
-        // Split off one number and its unit.
-        let after_part = rest.trim_start_matches(|c: char| !c.is_alphabetic()).trim_start_matches(char::is_alphabetic);
-        let part = &rest[..rest.len() - after_part.len()];
-        // `duration` has no unit for hours, so parse them as minutes and multiply.
-        total += match part.strip_suffix('h') {
-            Some(hours) => 60 * duration(&format!("{hours}m"))?,
-            None => duration(part)?,
-        };
-        rest = after_part;
-    }
-
-    Ok(total)
-}
-
 /// Parses an inclusive range of durations, such as `150ms..300ms`. Bare numbers, as in `150..300`, are milliseconds.
 pub fn milliseconds(text: &str) -> Result<RangeInclusive<Duration>, String> {
     // Either both bounds have a unit or neither does. With only one unit, the other bound would be ambiguous.
@@ -212,26 +192,6 @@ impl FromStr for Member {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn etcd_durations_can_combine_units() {
-        assert_eq!(
-            ["0", "250ms", "1h1m0.5s"].map(|text| etcd_duration(text).unwrap().as_millis()),
-            [0, 250, 3_660_500]
-        );
-        assert!(["5", "-1s", "s", "1m5"].iter().all(|text| etcd_duration(text).is_err()));
-    }
-
-    #[test]
-    fn durations_require_a_unit() {
-        for (text, expected) in [("300ms", 300), ("5s", 5_000), ("2m", 120_000), ("1.5s", 1_500), ("2000us", 2)] {
-            assert_eq!(duration(text).ok(), Some(Duration::from_millis(expected)), "{text}");
-        }
-
-        for invalid in ["", "5", "s", "-1s", "1.5.1s", "5 s", "99999999999s", "ä"] {
-            assert!(duration(invalid).is_err(), "{invalid}");
-        }
-    }
 
     #[test]
     fn the_unit_is_optional_for_seconds() {

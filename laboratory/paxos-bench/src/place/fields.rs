@@ -133,8 +133,8 @@ pub(super) fn parse_unit(word: &str) -> Option<Time> {
 /// Returns the numbered lines that contain data, skipping comments, horizontal rules and the prose around Markdown
 /// tables.
 fn data_lines(text: &str) -> Vec<(usize, String)> {
-    // Remove the byte order mark and normalise the line endings.
-    let text = text.trim_start_matches('\u{feff}').replace("\r\r\n", "\n").replace("\r\n", "\n");
+    // Normalise the line endings.
+    let text = text.replace("\r\r\n", "\n").replace("\r\n", "\n");
     let all_lines = || text.split(['\n', '\r']);
 
     let is_horizontal_rule = |line: &str| line.chars().all(|letter| "-+|:=,;\" \t".contains(letter));

@@ -2,10 +2,7 @@
 
 use std::path::Path;
 
-use crate::{
-    course::{self, Lab},
-    encoding::decode_utf8_or_latin1,
-};
+use crate::course::{self, Lab};
 
 /// The parts of a path such as `class/ada-project (2).rs`.
 #[derive(Debug)]
@@ -79,9 +76,10 @@ impl ParsedName {
 }
 
 /// Converts a path to text with `/` as the separator. Names from an archive may not be UTF-8, and a lossy conversion
-/// could make two of them equal.
+/// could make two of them equal, so invalid bytes are escaped, as in `M\xfcller`.
 pub(super) fn path_to_string(path: &Path) -> String {
-    decode_utf8_or_latin1(path.as_os_str().as_encoded_bytes()).replace('\\', "/")
+    let chunks = path.as_os_str().as_encoded_bytes().utf8_chunks();
+    chunks.map(|chunk| format!("{}{}", chunk.valid().replace('\\', "/"), chunk.invalid().escape_ascii())).collect()
 }
 
 /// Splits a file name into its stem and format. An upload number stays in the stem even if it follows an extension, as

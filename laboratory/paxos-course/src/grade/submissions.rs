@@ -377,7 +377,7 @@ mod tests {
     #[cfg(unix)]
     fn a_name_can_be_in_latin_1() {
         let path = <std::ffi::OsStr as std::os::unix::ffi::OsStrExt>::from_bytes(b"M\xfcller/vote.rs");
-        assert_eq!(ParsedName::parse(Path::new(path)).folder, "Müller");
+        assert_eq!(ParsedName::parse(Path::new(path)).folder, r"M\xfcller");
     }
 
     #[test]

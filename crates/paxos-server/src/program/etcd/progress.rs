@@ -10,7 +10,7 @@ use crate::{cluster::DESCRIPTION_FILE, program::flags::file};
 pub struct Progress {
     /// Interval between progress notifications to an idle watch that has requested them, such as 5s or 1m30s. It is
     /// rounded up to a multiple of 100ms [default, also used for 0: 10m]
-    #[arg(long, env = "PAXOS_WATCH_PROGRESS_NOTIFY_INTERVAL", value_name = "TIME", value_parser = crate::options::args::etcd_duration)]
+    #[arg(long, env = "PAXOS_WATCH_PROGRESS_NOTIFY_INTERVAL", value_name = "TIME", value_parser = crate::options::args::duration)]
     #[arg(visible_alias = "experimental-watch-progress-notify-interval")]
     pub(super) watch_progress_notify_interval: Option<Duration>,
 }

@@ -4,7 +4,7 @@ use std::{path::Path, time::Duration};
 
 use crate::{
     cluster::DESCRIPTION_FILE,
-    options::args::etcd_duration,
+    options::args::duration,
     program::{
         client_port::Retention,
         flags::file::{self, WrittenRetention},
@@ -81,7 +81,7 @@ impl Compaction {
             }
             (_, Ok(hours)) => Retention::Time(Duration::from_hours(hours.into())),
             (_, Err(_)) => {
-                let time = etcd_duration(text).ok().filter(|time| !time.is_zero());
+                let time = duration(text).ok().filter(|time| !time.is_zero());
                 Retention::Time(time.ok_or_else(|| invalid_value_error("a time such as 30m or 24h, or 0"))?)
             }
         };

@@ -15,7 +15,7 @@ use crate::{
     LogFormat, Protocol,
     cluster::{DESCRIPTION_FILE, OPTIONS_FILE},
     options::{
-        args::{Member, etcd_duration},
+        args::{Member, duration},
         identity::COORDINATION_MACHINE,
     },
 };
@@ -97,12 +97,7 @@ impl Written {
 
     /// Parses the interval between a watch's progress notifications, if the file sets it.
     pub(crate) fn progress_interval(&self) -> Result<Option<Duration>, String> {
-        flag_or_file(
-            None,
-            "watch-progress-notify-interval",
-            self.watch_progress_notify_interval.as_deref(),
-            etcd_duration,
-        )
+        flag_or_file(None, "watch-progress-notify-interval", self.watch_progress_notify_interval.as_deref(), duration)
     }
 }
 
