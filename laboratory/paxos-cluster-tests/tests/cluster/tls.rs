@@ -295,6 +295,25 @@ fn a_node_warns_before_its_certificate_expires() {
 
 #[needs("openssl")]
 #[test]
+fn unusual_certificates_are_accepted() {
+    let certs = Authority::new();
+    // Strict parsers reject dates before 1970, and serial numbers that are negative or longer than 20 bytes.
+    certs.sign("ca", "ca", CA_EXTENSIONS, [1960, 9999]);
+    certs.write("serial", &format!("{}\n", "7f".repeat(30)));
+    certs.sign("node", "ca", NODE_EXTENSIONS, VALID_YEARS);
+
+    // This mask makes the common name a T61String.
+    certs.write("config", "[req]\ndistinguished_name=names\nstring_mask=MASK:4\n[names]\n");
+    certs.write("extensions", CLIENT_EXTENSIONS);
+    certs.openssl("req -new -config config -key client.key -subj /CN=client -out request");
+    certs.openssl("x509 -req -in request -CA ca.pem -CAkey ca.key -set_serial -5 -extfile extensions -out client.pem");
+
+    let cluster = start_single_node(certs.with_cert("node", "--new-cluster"));
+    succeeds_with_retries(&mut certs.with_cert("client", "")(cluster.kv_command("put colour blue")));
+}
+
+#[needs("openssl")]
+#[test]
 fn pem_files_are_read_in_the_formats_that_people_save_them_in() {
     let certs = Authority::new();
     let cluster = start_single_node(certs.with_cert("node", "--new-cluster"));
@@ -318,15 +337,16 @@ fn pem_files_are_read_in_the_formats_that_people_save_them_in() {
         succeeds_with_retries(&mut put_command());
     }
 
-    // One file mixes Latin-1 text before the first certificate with UTF-16 for the second.
+    // A file may be in UTF-16 or have Latin-1 text outside its blocks, but it can't mix UTF-16 with another encoding.
     let chain = certs.read("own.pem");
-    let (before_bom, middle_pem) = chain.split_once("-\u{feff}").unwrap();
-    let own_pem = format!("{before_bom}-");
-    let utf16_bytes: Vec<_> =
-        format!("\u{feff}Z\u{fc}rich\n{middle_pem}").encode_utf16().flat_map(u16::to_le_bytes).collect();
-    fs::write(certs.path("own.pem"), [b"friendlyName: Z\xfcrich\n", own_pem.as_bytes(), &utf16_bytes].concat())
-        .unwrap();
-    succeeds_with_retries(&mut put_command());
+    let utf16_chain: Vec<_> = chain.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let latin1_chain = [b"friendlyName: Z\xfcrich\n", chain.as_bytes()].concat();
+    for (first, second) in [(&utf16_chain, &latin1_chain), (&latin1_chain, &utf16_chain)] {
+        fs::write(certs.path("own.pem"), [&first[..], second].concat()).unwrap();
+        assert_exit(&mut put_command(), EXIT_FAILURE, &["own.pem", "UTF-16"]);
+        fs::write(certs.path("own.pem"), first).unwrap();
+        succeeds_with_retries(&mut put_command());
+    }
 
     // Key files that can't be used get a specific error.
     for (command, cause) in [

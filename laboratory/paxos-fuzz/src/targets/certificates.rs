@@ -2,7 +2,6 @@
 //!
 //! Properties:
 //!
-//! - A date is unchanged after it is formatted and parsed again.
 //! - rustls finds the same dates in a certificate, and doesn't find any loopback name that our reader misses.
 //! - No chain contains a certificate twice.
 //!

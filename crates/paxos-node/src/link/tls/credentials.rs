@@ -3,7 +3,7 @@
 
 use std::{
     fs::File,
-    io::{self, ErrorKind, Read as _},
+    io::{self, ErrorKind},
     path::Path,
     sync::Arc,
 };
@@ -127,33 +127,32 @@ fn read_private_key(path: &Path) -> io::Result<PrivateKeyDer<'static>> {
 
 /// Reads a PEM file and normalises its text.
 ///
-/// PEM blocks are pure ASCII, so all other bytes are dropped. This skips byte order marks and surrounding text in any
-/// encoding, and also handles UTF-16. Lines are then trimmed and each block starts on a new line, because files are
-/// often indented or concatenated from files that lack a final newline.
+/// PEM blocks are pure ASCII, so the text around them doesn't have to be valid UTF-8. Lines are trimmed and each block
+/// starts on a new line, because files are often indented or concatenated from files that lack a final newline.
 fn read_pem_text(file: &Path) -> io::Result<String> {
     let file_name = file.display();
-    let mut bytes = Vec::new();
-    // Read one byte more than the limit, to detect a file that is too long.
-    File::open(file).and_then(|file| file.take(MAX_PEM_FILE_BYTES + 1).read_to_end(&mut bytes)).map_err(|error| {
+    let text = File::open(file).and_then(|file| paxos_text::read_lossy(file, MAX_PEM_FILE_BYTES)).map_err(|error| {
         let reason = format!("cannot read {file_name}: {error}");
-        if error.kind() == ErrorKind::IsADirectory { tls_error(reason) } else { transient_error(&reason) }
+        match error.kind() {
+            ErrorKind::IsADirectory | ErrorKind::FileTooLarge | ErrorKind::InvalidData => tls_error(reason),
+            _ => transient_error(&reason),
+        }
     })?;
-    if bytes.len() as u64 > MAX_PEM_FILE_BYTES {
-        return Err(tls_error(format_args!("cannot read {file_name}: it is longer than {MAX_PEM_FILE_BYTES} bytes")));
-    }
 
-    let text: String = bytes.iter().filter(|byte| matches!(byte, 1..=0x7f)).map(|byte| char::from(*byte)).collect();
-    if !text.contains(PEM_BEGIN_MARKER) && str::from_utf8(&bytes).is_err() {
+    if !text.contains(PEM_BEGIN_MARKER) && text.contains(char::REPLACEMENT_CHARACTER) {
         return Err(tls_error(format_args!(
             "{file_name} is not a text file. If it is in DER or PKCS #12 format, convert it to PEM"
         )));
     }
+    // The parser would silently skip a block that was appended in another encoding.
+    if MISREAD_DASHES.iter().any(|dashes| text.contains(dashes)) {
+        return Err(tls_error(format_args!(
+            "{file_name} mixes UTF-16 with another encoding. Save each part as UTF-8, and then join the parts again"
+        )));
+    }
 
-    Ok(text
-        .replace(PEM_BEGIN_MARKER, &format!("\n{PEM_BEGIN_MARKER}"))
-        .lines()
-        .flat_map(|line| [line.trim(), "\n"])
-        .collect())
+    let text = text.trim_end_matches('\0').replace(PEM_BEGIN_MARKER, &format!("\n{PEM_BEGIN_MARKER}"));
+    Ok(paxos_text::lines(&text).flat_map(|(_, line)| [line, "\n"]).collect())
 }
 
 /// Creates the error for a file whose `text` couldn't be parsed. If the text is empty or ends in the middle of a block,
@@ -171,3 +170,5 @@ fn transient_error(reason: &str) -> io::Error {
 }
 
 const PEM_BEGIN_MARKER: &str = "-----BEGIN";
+/// The dashes of a marker, when UTF-16 is read as UTF-8 and when UTF-8 is read as UTF-16.
+const MISREAD_DASHES: [&str; 2] = ["-\0-\0-\0-\0-", "\u{2d2d}\u{2d2d}"];

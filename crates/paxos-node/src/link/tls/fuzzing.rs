@@ -8,9 +8,10 @@ use tokio_rustls::rustls::{
     pki_types::{ServerName, UnixTime},
     server::ParsedCertificate,
 };
+use x509_parser::asn1_rs::{Any, FromDer};
 
 use super::{
-    certificate::{Certificate, format_time, parse_time, signature_algorithms, split_element},
+    certificate::{Certificate, signature_algorithms},
     chain::Chain,
 };
 
@@ -19,20 +20,17 @@ use super::{
 ///
 /// # Panics
 ///
-/// Panics if a date is formatted incorrectly, if rustls finds different dates or names in a certificate, or if a chain
-/// contains the same certificate twice.
+/// Panics if rustls finds different dates or names in a certificate, or if a chain contains the same certificate twice.
 #[must_use]
 pub fn check_certificates(mut der: &[u8]) -> usize {
     // Split the input into its top-level DER elements, each of which may be a certificate.
     let elements = iter::from_fn(|| {
-        let (_, _, rest) = split_element(der)?;
+        let (rest, _) = Any::from_der(der).ok()?;
         der.split_off(..der.len() - rest.len())
     });
     let certificates: Vec<_> = elements.filter_map(Certificate::parse).map(Arc::new).collect();
 
     for certificate in &certificates {
-        check_time_round_trip(certificate.not_before);
-        check_time_round_trip(certificate.not_after);
         compare_with_rustls(certificate);
     }
 
@@ -44,17 +42,6 @@ pub fn check_certificates(mut der: &[u8]) -> usize {
     }
 
     certificates.len()
-}
-
-/// Checks that formatting a timestamp and parsing its digits gives the same timestamp.
-fn check_time_round_trip(time: u64) {
-    let digits: String = format_time(time).chars().filter(char::is_ascii_digit).collect();
-    assert_eq!(
-        parse_time(format!("{digits}Z").as_bytes()),
-        Some(time),
-        "{} parses as a different time",
-        format_time(time)
-    );
 }
 
 /// Checks that our parser finds the same dates and names as rustls, if rustls can parse the certificate.
