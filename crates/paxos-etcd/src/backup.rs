@@ -132,7 +132,7 @@ pub(crate) fn decode(bytes: &Bytes) -> Result<(Load, String), BackupError> {
     while undecoded.first().is_some_and(|length| *length != 0) {
         content.merge_length_delimited(&mut undecoded).map_err(|_| BackupError::Damaged)?;
     }
-    Ok((content, checksum.iter().map(|byte| format!("{byte:02x}")).collect()))
+    Ok((content, hex::encode(checksum)))
 }
 
 /// The text at the start of the file, which identifies its format.

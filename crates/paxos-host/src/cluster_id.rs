@@ -27,10 +27,9 @@
 
 use alloc::{collections::BTreeSet, format, string::String, vec::Vec};
 
+use hex::FromHex;
 use paxos_process::{NodeId, NodeSet};
 use serde::{Deserialize, Serialize};
-
-use crate::hex::{from_hex, to_hex};
 
 /// A random number that identifies one data directory.
 pub type DataId = [u8; 16];
@@ -132,12 +131,12 @@ impl ClusterId {
     pub fn backup_mark(&self) -> Option<String> {
         let mut seen_marks = BTreeSet::new();
         let (_, repeated_mark) = self.0.iter().find(|(_, mark)| !seen_marks.insert(mark))?;
-        Some(to_hex(repeated_mark))
+        Some(hex::encode(repeated_mark))
     }
 
     /// Formats this ID as the contents of its file.
     pub fn to_text(&self) -> String {
-        let lines: String = self.0.iter().map(|(node, mark)| format!("{node} {}\n", to_hex(mark))).collect();
+        let lines: String = self.0.iter().map(|(node, mark)| format!("{node} {}\n", hex::encode(mark))).collect();
         format!("{FILE_HEADER}\n{lines}")
     }
 
@@ -152,7 +151,7 @@ impl ClusterId {
         let marks = lines.take(MAX_MARKS).map(|line| {
             let (number, mark) = line.strip_prefix('n')?.split_once(' ')?;
             let node_id = NodeId::try_from(number.parse::<u8>().ok()?).ok()?;
-            Some((node_id, from_hex(mark)?))
+            Some((node_id, FromHex::from_hex(mark).ok()?))
         });
         marks.collect::<Option<_>>().map(Self)
     }

@@ -304,8 +304,7 @@ fn insert_bytes(object: &mut Value, name: &str, bytes: &Bytes) {
     let text = String::from_utf8_lossy(bytes.as_slice());
     let is_lossy = matches!(text, Cow::Owned(_)); // the text is copied only if bytes had to be replaced
     if is_lossy {
-        let hex: String = bytes.as_slice().iter().map(|byte| format!("{byte:02x}")).collect();
-        object[format!("{name}_hex")] = hex.into();
+        object[format!("{name}_hex")] = hex::encode(bytes.as_slice()).into();
     }
     object[name] = text.into();
 }

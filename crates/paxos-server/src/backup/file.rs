@@ -120,7 +120,7 @@ impl Backup {
     /// The checksum at the end of the file, in hexadecimal.
     #[must_use]
     pub fn checksum(&self) -> String {
-        self.checksum_bytes().iter().map(|byte| format!("{byte:02x}")).collect()
+        hex::encode(self.checksum_bytes())
     }
 
     /// Rebuilds the key-value store in memory and counts its keys. Returns `None` if the backup is for another state
