@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use humantime::DurationError;
+
 /// Parses a duration such as `300ms`, `1.5s`, `2m`, `1h30m` or `0`, with the same units as etcd. It also accepts the
 /// `Debug` output of a [`Duration`].
 ///
@@ -14,9 +16,17 @@ pub fn duration(text: &str) -> Result<Duration, String> {
     let mut numbers = text.split(UNIT_LETTERS).filter(|number| !number.is_empty());
     let has_valid_numbers = numbers.all(|number| number.parse().is_ok_and(|number: f64| number <= u32::MAX.into()));
 
-    has_valid_numbers.then(|| humantime::parse_duration(text).ok()).flatten().ok_or_else(|| {
-        format!("expected a number from 0 to {} followed by a unit (ms, s, m or h), such as 300ms or 0.5s", u32::MAX)
-    })
+    match has_valid_numbers.then(|| humantime::parse_duration(text)) {
+        Some(Ok(duration)) => Ok(duration),
+        // The numbers are within the limit, so the cause is a fraction, as in `0.001h`.
+        Some(Err(DurationError::NumberOverflow)) => {
+            Err("too many decimal places: use fewer, or use a smaller unit".into())
+        }
+        _ => Err(format!(
+            "expected a number from 0 to {} followed by a unit (ms, s, m or h), such as 300ms or 0.5s",
+            u32::MAX
+        )),
+    }
 }
 
 /// The letters of the units `ns`, `us`, `µs`, `ms`, `s`, `m` and `h`.
@@ -52,6 +62,7 @@ mod tests {
         for text in [&malformed[..], &ambiguous, &huge].concat() {
             assert!(duration(text).is_err(), "{text}");
         }
+        assert!(duration("0.001h").unwrap_err().contains("use a smaller unit"));
         assert_eq!(duration("4294967295s"), Ok(Duration::from_secs(u32::MAX.into())));
     }
 }
