@@ -35,7 +35,7 @@ use paxos_process::{
     Awaited, BulkId, Effects, EffectsOf, Event, EventOf, MissingPast, NodeId, NodeSet, Past, Process, Wait,
 };
 
-use self::{shrinking::ShrinkTracker, tuning::UnhashedTuning};
+use self::shrinking::ShrinkTracker;
 use crate::{
     Actions, AfterSlot, Ask, Batch, Command, Failure, Machine, Operation, Options, Output, Reply, Request, SessionId,
     State, Store,
@@ -97,7 +97,7 @@ pub struct Service<R, S: State = Store> {
     /// The hook that observes each applied slot.
     after_slot: Option<AfterSlot>,
     options: Options,
-    tuning: UnhashedTuning,
+    tuning: Tuning,
 }
 
 impl<R: Log> Service<R> {
@@ -151,7 +151,7 @@ impl<R: Log, S: State> Service<R, S> {
             survey: None,
             after_slot: None,
             options,
-            tuning: UnhashedTuning(Tuning::SHIPPED),
+            tuning: Tuning::SHIPPED,
         }
     }
 

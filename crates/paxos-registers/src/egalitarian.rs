@@ -151,12 +151,6 @@ impl Egalitarian {
         Self { replica: self.replica.sending_once(min_bytes), ..self }
     }
 
-    /// Sets whether the node promptly retries a lost request for a missed command. See [`Replica::with_quick_fetches`].
-    #[must_use]
-    pub fn with_quick_fetches(self, enabled: bool) -> Self {
-        Self { replica: self.replica.with_quick_fetches(enabled), ..self }
-    }
-
     /// Limits the number of responses that a key stores for deduplication. The limit applies to the commands that this
     /// node proposes.
     ///
@@ -176,12 +170,6 @@ impl Egalitarian {
     #[must_use]
     pub fn retaining(self, commands: u64) -> Self {
         Self { replica: self.replica.retaining(commands), ..self }
-    }
-
-    /// Returns the underlying Egalitarian Paxos replica.
-    #[must_use]
-    pub const fn replica(&self) -> &Replica<Operations> {
-        &self.replica
     }
 
     /// Returns this node's status, in which `applied` is the number of executed commands. The digest, a hash of the

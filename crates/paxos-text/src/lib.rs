@@ -1,5 +1,7 @@
 //! Reads text files in the forms that editors, Windows programs and spreadsheets produce.
 //!
+//! **This crate is internal and makes no guarantees to programs that import it.**
+//!
 //! Every program and crate in this project reads its text through this crate, including scripts, commands, histories,
 //! traces, runs, results, fault schedules, keys and configuration. The same rules therefore apply to all of them:
 //!

@@ -109,7 +109,13 @@ impl Flags {
         let (effort, default_runs) = if self.quick { (Effort::Quick, quick_runs) } else { (Effort::Full, full_runs) };
         let default_cells = scenario.cells_of(effort, &protocols);
         let warn = |text| _ = writeln!(std::io::stderr(), "{text}");
-        let cells = changed_points((scenario, default_cells), &self.changes, self.schedule.as_deref(), &warn)?;
+        let cells = changed_points(
+            &Backend::Simulator,
+            (scenario, default_cells),
+            &self.changes,
+            self.schedule.as_deref(),
+            &warn,
+        )?;
 
         if let Some(directory) = &self.out {
             check_report_directory(directory, &[scenario]).map_err(|error| error.to_string())?;

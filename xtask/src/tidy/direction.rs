@@ -49,8 +49,6 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     // paxos-host is pure too, and `xtask/no-std` builds it, but it isn't part of any protocol.
     (Driver, "paxos-host", "process messages quorums members"),
     (Driver, "paxos-node", "process codec host tag wal text"),
-    // The former name of paxos-protocols.
-    (Both, "paxos", "protocols"),
     // paxos-kv is pure by default. Its `client` feature connects to nodes whose addresses it reads from a file,
     // `custom` encodes users' own state machines, and `history` converts client histories.
     (Both, "paxos-kv", "process messages members codec host node text judge"),
