@@ -295,7 +295,7 @@ impl NodeHandle {
     /// finish, which ensures that the next write can use the space.
     pub(crate) async fn defragment(&self) -> Result<(), Status> {
         let catch_up_result = Self::requiring_leader(&self.shared).catch_up().await;
-        let compacted_revision = self.shared.port.look(|member: &Member| member.store().compacted()).await;
+        let compacted_revision = self.shared.running.look(|member: &Member| member.store().compacted()).await;
         let compacted_revision = compacted_revision.ok_or_else(|| error_status(Error::TooManyRequests))?;
 
         match catch_up_result {

@@ -48,7 +48,7 @@ pub(crate) struct Propose {
 #[command(after_help = LEARN_HELP)]
 pub(crate) struct Learn {
     /// Address of the node to contact, as HOST:PORT
-    #[arg(long = "to", alias = "from", value_name = "ADDR")]
+    #[arg(long = "to", value_name = "ADDR")]
     from: Address, // set with `--to`
     #[command(flatten)]
     options: RequestOptions,
@@ -58,10 +58,10 @@ pub(crate) struct Learn {
 #[derive(clap::Args)]
 struct RequestOptions {
     /// How long to wait for a reply, such as 500ms, 5s or 2m
-    #[arg(long = "deadline", alias = "timeout", default_value = "5s", value_name = "TIME", value_parser = args::duration)]
+    #[arg(long = "deadline", default_value = "5s", value_name = "TIME", value_parser = args::duration)]
     timeout: Duration,
     /// Name of the cluster
-    #[arg(long = "name", alias = "cluster", default_value = "paxos", value_name = "NAME")]
+    #[arg(long = "name", default_value = "paxos", value_name = "NAME")]
     cluster: String,
     /// File containing the cluster key, if the cluster has one
     #[arg(long, value_name = "FILE")]

@@ -231,7 +231,7 @@ fn read_stale(key: &str, raw: bool, target: &Target) -> anyhow::Result<ExitCode>
     let (config, readiness) = stale::pick_node(target)?;
     let client = client(config);
     let result = crate::load::client_runtime()?.block_on(client.read_stale(Query::Get { key: to_bytes(key) }));
-    let found = result.map_err(|error| target.unanswered_at(&client, &error))?;
+    let found = result.map_err(|error| target.unanswered_for(Purpose::Other, &error, client.mismatch()))?;
     let value = if let Found::Value(value) = found { value } else { None };
 
     let mut response = Response { raw, ..Response::for_read(key, value) };

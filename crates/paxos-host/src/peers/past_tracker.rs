@@ -259,7 +259,7 @@ fn with_entry(past: Past, entry: Option<(u64, u64)>) -> Past {
     entry.map_or(past, |(term, slot)| past.merge(Past::entry(term, slot)))
 }
 
-/// The text that follows the name of a node with an old copy. `has_old_copy` in `paxos-server` looks for this text in
+/// The text that follows the name of a node with an old copy. `Cause` in `paxos-server` looks for this text in
 /// the logs of all versions, so it must not change.
 pub const OLD_COPY_MESSAGE: &str = "has an old copy of its data";
 

@@ -153,23 +153,12 @@ impl<Q: Serialize, O: DeserializeOwned + Send + 'static> Connection<Q, O> {
     }
 
     /// Like [`connect`](Self::connect), but accepts a host name. Resolves the name and tries its addresses in turn
-    /// until one of them works.
+    /// until one of them works. Skips any address at which a node other than `expected_node` responds, which allows one
+    /// name to resolve to the addresses of several nodes.
     ///
     /// # Errors
     ///
     /// Fails in the same cases as [`connect`](Self::connect), and if the name cannot be resolved.
-    pub async fn reach(
-        address: &Address,
-        cluster: &str,
-        key: Option<&Key>,
-        deadline: Instant,
-    ) -> Result<Self, ClientError> {
-        Self::reach_node(None, address, cluster, key, deadline).await
-    }
-
-    /// Like [`reach`](Self::reach), but skips any address at which a node other than `expected_node` responds. This
-    /// allows one name to resolve to the addresses of several nodes.
-    #[doc(hidden)]
     pub async fn reach_node(
         expected_node: Option<NodeId>,
         address: &Address,

@@ -150,7 +150,7 @@ fn log_notice(node: NodeId, notice: Notice) {
         ),
         Notice::PeerHasLostData(peer) => {
             info!(
-                target: "paxos_node::store::known", %node, %peer,
+                target: "paxos::link", %node, %peer,
                 "the peer has lost its data and restarted without it. See the peer's log for its recovery"
             );
         }

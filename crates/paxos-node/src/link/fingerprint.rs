@@ -24,14 +24,6 @@ impl Fingerprint {
         Self { cluster_id: cluster_file::read(directory).ok().flatten().unwrap_or_default(), incarnation: None }
     }
 
-    /// Whether the two nodes definitely belong to different clusters. A copy of a cluster's files counts as the same
-    /// cluster, but two separate restores from one backup don't.
-    #[must_use]
-    pub fn is_foreign(&self, other: &Self) -> bool {
-        let ids = self.non_empty_cluster_id().zip(other.non_empty_cluster_id());
-        ids.is_some_and(|(ours, theirs)| ours.contradicts(theirs) || ours.is_separate_restore(theirs))
-    }
-
     /// Whether the two nodes definitely belong to the same cluster or to copies of it.
     #[must_use]
     pub fn is_same_cluster(&self, other: &Self) -> bool {

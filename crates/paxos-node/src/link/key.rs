@@ -7,8 +7,8 @@
 //!
 //! A [`Key`] can also carry certificates, so that a single value holds everything that a program needs to connect. For
 //! the same reason, a client's or tool's key can be *bound* to one cluster, so that it rejects the nodes of any other
-//! (see `paxos_host::trust`). The certificates and the binding live in the key because adding fields to a public
-//! configuration struct would break downstream code. Any code that passes a key along also supports both automatically.
+//! (see `paxos_host::trust`). Every connection is opened with the key, so no code path can forget the certificates or
+//! the binding.
 
 use std::{
     error::Error,

@@ -47,12 +47,6 @@ impl Roster {
         self.modify(|state| state.apply_change(members, removed));
     }
 
-    /// Atomically replaces all the addresses that came from the log. A member that is missing from `members` no longer
-    /// has such an address.
-    pub fn relocate(&self, members: &BTreeMap<NodeId, Address>) {
-        self.modify(|state| state.set_log_addresses(members));
-    }
-
     /// Makes a node without data connect only to `peers`, which are known to be running, during its first few seconds.
     ///
     /// Such a node adopts the cluster ID of the first peer that it reaches, and the address of a dead member may now
@@ -87,20 +81,6 @@ impl Roster {
     #[must_use]
     pub fn is_elsewhere(&self) -> bool {
         self.0.borrow().is_elsewhere()
-    }
-
-    /// Whether the cluster would appear to [have been copied or moved](Self::is_elsewhere) if the log contained the
-    /// given addresses.
-    #[must_use]
-    pub fn would_be_elsewhere(&self, members: &BTreeMap<NodeId, Address>) -> bool {
-        self.0.borrow().would_be_elsewhere(members)
-    }
-
-    /// Returns the [incarnation number](crate::Fingerprint::run) of this node, or the one that a peer sent in its last
-    /// handshake.
-    #[must_use]
-    pub fn run(&self, node: NodeId) -> Option<u64> {
-        self.0.borrow().run_id(node)
     }
 
     /// Whether this node has been removed from the cluster, according to either its own process or a peer.

@@ -20,7 +20,8 @@ use std::{
 use paxos_codec::{decode_first, encode};
 use paxos_kv::{Machine, State, Store};
 use paxos_messages::{Bytes, Slot, multi::Incoming};
-use paxos_node::{Seed, StoreError, private_file, sync_directory};
+use paxos_node::{Seed, StoreError};
+use paxos_wal::{private_file, sync_directory};
 use sha2::{Digest as _, Sha256};
 
 use super::{content::Content, error::BackupError, summary::Summary};

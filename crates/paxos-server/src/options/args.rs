@@ -19,6 +19,7 @@ use clap::{
 };
 use paxos_node::Address;
 use paxos_process::NodeId;
+#[doc(hidden)]
 pub use paxos_text::duration;
 
 pub use super::parsing::parse;
@@ -26,6 +27,7 @@ use crate::os::lines::on_stderr;
 
 /// Returns the command that the user types to start this program: `cargo paxos` inside the workspace, and `paxos`
 /// otherwise.
+#[doc(hidden)]
 pub fn called() -> &'static str {
     // Cargo sets this variable to the package name when it runs a program. `paxos-bench` is listed because its tests
     // generate the book's figures, which show the command that produced them.
@@ -37,6 +39,7 @@ pub fn called() -> &'static str {
 
 /// Quotes a command-line argument if a shell would require it.
 #[must_use]
+#[doc(hidden)]
 pub fn quoted(argument: &str) -> String {
     let safe_punctuation = if cfg!(windows) { "/._-\\:" } else { "/._-" };
     let is_safe =
@@ -52,6 +55,7 @@ pub fn quoted(argument: &str) -> String {
 }
 
 /// Prints a usage error and returns the exit code for invalid arguments.
+#[doc(hidden)]
 pub fn usage(problem: impl Display) -> ExitCode {
     on_stderr(format_args!("error: {problem}\n\nFor more information, try '--help'."));
     ExitCode::from(USAGE_EXIT_CODE)
@@ -62,12 +66,14 @@ const USAGE_EXIT_CODE: u8 = 2;
 
 /// Makes `argument` treat an empty environment variable as unset, because service files and scripts often contain such
 /// variables. Pass this function to `mut_args` on a [`clap::Command`].
+#[doc(hidden)]
 pub fn without_empty_variable(argument: Arg) -> Arg {
     let is_empty = argument.get_env().and_then(env::var_os).is_some_and(|value| value.is_empty());
     if is_empty { argument.env(None::<&'static str>) } else { argument }
 }
 
 /// Parses a node ID, written either as a number (`1`) or as a name (`n1`).
+#[doc(hidden)]
 pub fn node_id(text: &str) -> Result<NodeId, String> {
     let number = text.strip_prefix(['n', 'N']).unwrap_or(text).parse::<u8>();
     let number =
@@ -78,6 +84,7 @@ pub fn node_id(text: &str) -> Result<NodeId, String> {
 
 /// Adapts a parser to one element of a comma-separated list. Surrounding whitespace is ignored, and an empty element
 /// parses as `None`, which allows a trailing comma.
+#[doc(hidden)]
 pub fn listed<P: TypedValueParser>(element_parser: P) -> impl TypedValueParser<Value = Option<P::Value>> {
     ListElementParser(element_parser)
 }
@@ -100,6 +107,7 @@ impl<P: TypedValueParser> TypedValueParser for ListElementParser<P> {
 }
 
 /// Checks that no two nodes share an address. The error message is meant for the user.
+#[doc(hidden)]
 pub fn check_distinct<'a, A: Display + 'a>(
     members: impl IntoIterator<Item = (&'a NodeId, &'a A)>,
 ) -> Result<(), String> {
@@ -113,6 +121,7 @@ pub fn check_distinct<'a, A: Display + 'a>(
 }
 
 /// Parses `HOST:PORT` and resolves the host name.
+#[doc(hidden)]
 pub fn address(text: &str) -> Result<SocketAddr, String> {
     let resolved = text.to_socket_addrs().map_err(|error| format!("{error}: expected HOST:PORT"))?.next();
     resolved.ok_or_else(|| format!("no address found for {text}"))
@@ -120,6 +129,7 @@ pub fn address(text: &str) -> Result<SocketAddr, String> {
 
 /// Returns a parser for a whole number of seconds within `range`. The unit is optional: `90`, `90s` and `2m` are all
 /// valid.
+#[doc(hidden)]
 pub fn seconds(range: RangeInclusive<u64>) -> impl Fn(&str) -> Result<u64, String> + Clone + Send + Sync {
     move |text| {
         let seconds = match text.parse() {
@@ -136,6 +146,7 @@ pub fn seconds(range: RangeInclusive<u64>) -> impl Fn(&str) -> Result<u64, Strin
 }
 
 /// Parses an inclusive range of durations, such as `150ms..300ms`. Bare numbers, as in `150..300`, are milliseconds.
+#[doc(hidden)]
 pub fn milliseconds(text: &str) -> Result<RangeInclusive<Duration>, String> {
     // Either both bounds have a unit or neither does. With only one unit, the other bound would be ambiguous.
     let bounds = text.split_once("..").and_then(|(min, max)| match (min.parse(), max.parse()) {
@@ -155,6 +166,7 @@ pub fn milliseconds(text: &str) -> Result<RangeInclusive<Duration>, String> {
 
 /// A node ID and its resolved address, written as `1=127.0.0.1:7001`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub struct Peer {
     /// The node's ID.
     pub id: NodeId,

@@ -474,7 +474,7 @@ fn commands_support_host_names_and_tls_environment_variables() {
         }
 
         let subcommands: &[_] = match protocol {
-            "" => &["propose blue --timeout 20s"],
+            "" => &["propose blue --deadline 20s"],
             "raft" => &["kv put colour blue", "members", "backup saved"],
             _ => &["kv put colour blue"],
         };
@@ -502,7 +502,7 @@ fn a_local_cluster_remembers_its_certificates_and_uses_them_for_new_members() {
     // The first run is given the certificates, and the second run has to remember them.
     for cert_name in ["node", ""] {
         let (stdin, stdin_writer) = std::io::pipe().unwrap();
-        let mut command = certs.with_cert(cert_name, "")(paxos("cluster --data here --stop-with-stdin"));
+        let mut command = certs.with_cert(cert_name, "")(paxos("cluster --cluster here --stop-with-stdin"));
         let mut supervisor = Guard::spawn(command.stdin(stdin));
         while !supervisor.line().expect("it runs").contains("is ready") {}
 
