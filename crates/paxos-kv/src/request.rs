@@ -29,14 +29,11 @@ pub enum Ask {
     /// Transfers leadership: this node steps down so that the given node can campaign. There is no response, so inspect
     /// the nodes to see the result.
     Transfer(NodeId),
-    /// Returns whether this node is recovering from data loss and cannot vote yet. Older versions don't recognise this
-    /// request and close the connection.
+    /// Returns whether this node is recovering from data loss and cannot vote yet.
     Recovery,
-    /// Returns how much of an incoming snapshot this node has received. Older versions don't recognise this request and
-    /// close the connection.
+    /// Returns how much of an incoming snapshot this node has received.
     Progress,
-    /// Returns this node's view of the log's membership. Older versions don't recognise this request and close the
-    /// connection.
+    /// Returns this node's view of the log's membership.
     Members,
     /// Proposes a membership change to the given members. Once the change is chosen, the client gets the same response
     /// as for [`Members`](Self::Members), which shows whether the change took effect. The request is safe to retry.

@@ -262,8 +262,7 @@ pub(crate) fn responding_nodes(inspected: &Inspected) -> NodeSet {
 pub fn strays(config: &Config, inspected: &Inspected, deadline: Instant) -> BTreeMap<NodeId, String> {
     let query_deadline = deadline.min(Instant::now() + node_timeout(config));
     let query_misaddressed = |node| {
-        // Skip nodes whose handshake has no incarnation number. Older versions don't send one, and would log this
-        // request as an error.
+        // A node sends an incarnation number only if its membership can change, and has no strays otherwise.
         let mut client =
             connect(config, node, query_deadline).ok().filter(|client| client.fingerprint().run().is_some())?;
         unpack::<MisaddressedNodes>(&client.ask(&Question::Strays.into(), query_deadline).ok()?).ok()

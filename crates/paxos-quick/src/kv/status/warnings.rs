@@ -72,7 +72,7 @@ pub(super) fn data_loss_warnings(
 }
 
 /// Returns an alarm if the nodes' states have diverged. Besides `comparison`, this checks the digest in each node's
-/// status, which is the only one that older versions report.
+/// status.
 pub(super) fn divergence_alarm(inspections: &Inspected, comparison: &Comparison) -> Option<Warning> {
     let compared_digests = comparison
         .different
@@ -144,7 +144,6 @@ fn find_recovering_nodes(cluster: &Named, inspections: &Inspected, deadline: Ins
         |node: &NodeId| inspections[node].as_ref().is_ok_and(|inspection| !inspection.status.leaderless);
     let recipients = inspections.keys().copied().filter(is_leader_based);
 
-    // Nodes that run an older version don't respond to this request, so they get no warning.
     let replies = ask_all(&cluster.config, recipients, &Ask::Recovery, deadline).into_iter();
     let recovering = replies.filter(|(_, reply)| matches!(reply, Ok(Reply::Recovery { goes_on: true })));
     recovering.map(|(node, _)| node).collect()

@@ -59,8 +59,7 @@ pub fn transfer(config: &Config, node: NodeId, deadline: Instant) -> Result<Opti
             break;
         }
 
-        // Give up if the leader reports that the node can't take over. A leader that runs an older version gives no
-        // verdict.
+        // Give up if the leader reports that the node can't take over.
         let leader_readiness = current_leader
             .and_then(|leader| measure_readiness(config, leader, |follower| follower == node, deadline).ok());
         let verdict = leader_readiness.as_ref().and_then(|readiness| readiness.followers.get(&node).copied());
