@@ -47,7 +47,6 @@ pub mod change_gate;
 pub mod change_operation;
 pub mod cluster_id;
 pub mod divergence;
-pub mod hex;
 pub mod leader_search;
 pub mod membership;
 pub mod origin;

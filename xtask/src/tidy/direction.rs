@@ -110,7 +110,7 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     (Both, "paxos-host-sim", "process messages quorums members catalogue host kv sim"),
     (Both, "paxos-lenses", ANYTHING),
     // Students compile paxos-course before their first lab, so it needs only a few more crates than paxos-quick.
-    (Both, "paxos-course", "process node judge quick server site"),
+    (Both, "paxos-course", "process node judge quick server site text"),
     (Both, "paxos-problems", "process messages quorums acceptor proposer learner small quick"),
     (Both, "paxos-lab-node", "process messages node lab-log project"),
     (Both, "paxos-cli", "quick course etcd lenses node"),

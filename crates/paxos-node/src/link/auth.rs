@@ -342,7 +342,7 @@ mod tests {
     #[test]
     fn two_current_ends_produce_the_expected_ciphertext() {
         let (mut outgoing, _) = secret(1, "hello").authenticators(Side::Caller, &new_nonce().unwrap());
-        let frames = [(); 2].map(|()| paxos_host::hex::to_hex(&sealed(&mut outgoing, b"a vote")));
+        let frames = [(); 2].map(|()| hex::encode(sealed(&mut outgoing, b"a vote")));
 
         assert_eq!(
             frames,

@@ -17,11 +17,9 @@ use std::{
     str::FromStr,
 };
 
+use hex::FromHex;
 use hmac::{Hmac, Mac};
-use paxos_host::{
-    hex::{from_hex, to_hex},
-    trust::TrustedCluster,
-};
+use paxos_host::trust::TrustedCluster;
 use sha2::Sha256;
 
 use super::{
@@ -102,7 +100,7 @@ impl Key {
     /// private, with a mode such as 600. Returns an empty string if the key has no secret.
     #[must_use]
     pub fn to_hex(&self) -> String {
-        self.secret.map(|secret| to_hex(&secret)).unwrap_or_default()
+        self.secret.map(hex::encode).unwrap_or_default()
     }
 
     /// Returns a key with the same secret and the given certificates.
@@ -210,7 +208,7 @@ impl FromStr for Key {
 
     fn from_str(text: &str) -> Result<Self, KeyError> {
         let digits = text.trim_matches(|character: char| character.is_whitespace() || character == ',');
-        from_hex(digits).map(Self::from_bytes).ok_or(KeyError::Malformed)
+        FromHex::from_hex(digits).map(Self::from_bytes).map_err(|_| KeyError::Malformed)
     }
 }
 

@@ -13,10 +13,10 @@
 use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
 use core::fmt::Write as _;
 
+use hex::FromHex;
 use paxos_process::NodeId;
 
 use super::{DataIds, Origin, PeerEntry};
-use crate::hex::{from_hex, to_hex};
 
 impl DataIds {
     /// Parses the output of [`to_text`](Self::to_text). Returns `None` if the text is damaged.
@@ -33,19 +33,20 @@ impl DataIds {
         for line in lines {
             let [node, data_id, flags @ ..] = &line[..] else { return None };
             let node = NodeId::try_from(node.strip_prefix('n')?.parse::<u8>().ok()?).ok()?;
-            let data_id = if *data_id == "-" { None } else { Some(from_hex(data_id)?) };
+            let data_id = if *data_id == "-" { None } else { Some(FromHex::from_hex(data_id).ok()?) };
             let [is_introduced, knew_no_other_id, has_lost_data] = FLAG_NAMES.map(|flag| flags.contains(&flag));
             peers.insert(node, PeerEntry { data_id, is_introduced, knew_no_other_id, has_lost_data });
         }
 
-        Some(Self { own_id: from_hex(own_id)?, origin, peers })
+        Some(Self { own_id: FromHex::from_hex(own_id).ok()?, origin, peers })
     }
 
     /// Formats the IDs as the contents of the file.
     pub fn to_text(&self) -> String {
-        let mut text = format!("paxos-known-nodes/1\nown {} {}\n", to_hex(&self.own_id), origin_keyword(self.origin));
+        let mut text =
+            format!("paxos-known-nodes/1\nown {} {}\n", hex::encode(self.own_id), origin_keyword(self.origin));
         for (node, peer) in &self.peers {
-            let data_id = peer.data_id.as_ref().map_or_else(|| "-".into(), |data_id| to_hex(data_id));
+            let data_id = peer.data_id.as_ref().map_or_else(|| "-".into(), hex::encode);
             let flags = FLAG_NAMES.into_iter().zip([peer.is_introduced, peer.knew_no_other_id, peer.has_lost_data]);
             let set_flags = flags.filter(|(_, is_set)| *is_set).map(|(flag, _)| format!(" {flag}"));
             let _ = writeln!(text, "{node} {data_id}{}", set_flags.collect::<String>()); // this can't fail
