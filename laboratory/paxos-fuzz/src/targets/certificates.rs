@@ -2,7 +2,8 @@
 //!
 //! Properties:
 //!
-//! - rustls finds the same dates in a certificate, and doesn't find any loopback name that our reader misses.
+//! - rustls finds the same dates in a certificate, and our reader misses no loopback name in a well-formed list of
+//!   names.
 //! - No chain contains a certificate twice.
 //!
 //! The reader is private, so `paxos-node` checks these properties itself. The seeds were created with `openssl` and

@@ -8,7 +8,10 @@ use tokio_rustls::rustls::{
     pki_types::{ServerName, UnixTime},
     server::ParsedCertificate,
 };
-use x509_parser::asn1_rs::{Any, FromDer};
+use x509_parser::{
+    asn1_rs::{Any, FromDer},
+    parse_x509_certificate,
+};
 
 use super::{
     certificate::{Certificate, signature_algorithms},
@@ -67,6 +70,12 @@ fn compare_with_rustls(ours: &Certificate) {
             }
             _ => {}
         }
+    }
+
+    // rustls stops reading the names at the first match, whereas x509-parser rejects the whole list if any entry is
+    // malformed.
+    if parse_x509_certificate(&ours.der).is_ok_and(|(_, parsed)| parsed.subject_alternative_name().is_err()) {
+        return;
     }
 
     // If rustls considers the certificate valid for a name, our parser must have found that name too.
