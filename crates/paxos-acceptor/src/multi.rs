@@ -24,7 +24,7 @@ use paxos_messages::{
 };
 use paxos_process::{NodeId, NodeSet, OUT_OF_ORDER, Process, Value};
 
-pub use self::pages::PAGE;
+pub use self::pages::VOTES_PER_REPLY;
 
 /// The durable state of a Multi-Paxos acceptor.
 ///
@@ -44,8 +44,8 @@ pub use self::pages::PAGE;
 /// - **Voting without `step`**, which tells the caller whether the acceptor voted: [`accept`](Self::accept),
 ///   [`accept_all`](Self::accept_all).
 /// - **Recovering from a lost disk**: [`without_memory`](Self::without_memory), [`is_recovering`](Self::is_recovering),
-///   [`recall`](Self::recall).
-/// - **Detecting a stale copy of a disk**: [`own_past`](Self::own_past), [`past_of`](Self::past_of).
+///   [`finish_recovery`](Self::finish_recovery).
+/// - **Detecting a stale copy of a disk**: [`own_summary`](Self::own_summary), [`summary_of`](Self::summary_of).
 /// - **Inspection**: [`promised`](Self::promised), [`accepted`](Self::accepted), [`memory`](Self::memory),
 ///   [`memory_of`](Self::memory_of).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -73,8 +73,8 @@ impl<V: Value> Acceptor<V> {
     }
 
     /// Creates an acceptor that has lost its data and therefore doesn't know what it has promised. It won't reply until
-    /// you call [`recall`](Self::recall). `paxos-multi` implements the recovery rule that determines when that call is
-    /// safe.
+    /// you call [`finish_recovery`](Self::finish_recovery). `paxos-multi` implements the recovery rule that determines
+    /// when that call is safe.
     ///
     /// Start the new log on disk with this acceptor's [`checkpoint`](Process::checkpoint). If the node restarted with
     /// an empty log, the acceptor would vote as if it were new.
@@ -137,7 +137,7 @@ impl<V: Value> Acceptor<V> {
     /// `promised` must be at least as high as every ballot in which a lost promise may count towards a quorum. Every
     /// slot in which a lost vote may count towards a quorum must be below `chosen_below`, and this node must know the
     /// chosen values of all slots below `chosen_below`.
-    pub fn recall(&mut self, promised: Option<Ballot>, chosen_below: Slot, out: &mut Effects<V>) {
+    pub fn finish_recovery(&mut self, promised: Option<Ballot>, chosen_below: Slot, out: &mut Effects<V>) {
         if self.mute {
             out.persist(Record::Recalled(promised, chosen_below));
             self.replay(Record::Recalled(promised, chosen_below));
@@ -197,7 +197,7 @@ impl<V: Value> Acceptor<V> {
     }
 
     /// Restores the fact that this acceptor voted in `ballot`.
-    fn has_voted(&mut self, ballot: Ballot) {
+    fn restore_vote_ballot(&mut self, ballot: Ballot) {
         assert!(
             self.promised <= Some(ballot),
             "PromisesOnlyGrow: voted in {ballot} after promising {:?}, or these records were replayed out of order",
@@ -274,11 +274,11 @@ impl<V: Value> Process for Acceptor<V> {
                 self.promised = Some(ballot);
             }
             Record::Accepted(slot, vote) => {
-                self.has_voted(vote.ballot);
+                self.restore_vote_ballot(vote.ballot);
                 self.votes.insert(slot, vote);
             }
             Record::AcceptedAll(proposals) => {
-                self.has_voted(proposals.ballot());
+                self.restore_vote_ballot(proposals.ballot());
                 self.votes.insert_all(proposals.slots().start, proposals.votes());
             }
             // The node has lost its data, so the acceptor stays silent until a `Recalled` record follows.

@@ -12,16 +12,16 @@ use crate::{Acceptors, Message};
 
 impl<K: Value, R: Value> Acceptors<K, R> {
     /// Summarises this node's own promises and votes.
-    pub(crate) fn own_past(&self) -> Past {
+    pub(crate) fn own_summary(&self) -> Past {
         // Removed registers count as a vote in the `forgotten` ballot. There is no log, so every vote ends at
         // `Slot::END`.
         let removed_past = self.forgotten().map_or(Past::NONE, |ballot| ballot.as_voted(Slot::END));
-        self.by_key.values().map(Acceptor::own_past).fold(removed_past, Past::merge)
+        self.by_key.values().map(Acceptor::own_summary).fold(removed_past, Past::merge)
     }
 
     /// Returns what this node's votes prove about the disk of `proposer`, which only proposes in ballots that its own
     /// acceptor has promised.
-    pub(crate) fn past_of(&self, proposer: NodeId) -> Past {
+    pub(crate) fn summary_of(&self, proposer: NodeId) -> Past {
         let voted_ballots = self.by_key.values().filter_map(|acceptor| Some(acceptor.accepted()?.ballot));
         voted_ballots.filter(|ballot| ballot.node == proposer).max().map_or(Past::NONE, Ballot::as_promised)
     }

@@ -21,7 +21,7 @@ impl Options {
     ///
     /// Returns a message for the user if the protocol doesn't support one of the options, or if a value is invalid.
     pub fn of<I>(header: &Header<I>) -> Result<Self, String> {
-        let is_egalitarian = header.protocol == Protocol::Epaxos.world();
+        let is_egalitarian = header.protocol == Protocol::Epaxos.script_name();
         let mut supported = match find(&header.protocol) {
             Some((entry, _)) if is_egalitarian => [entry.options, &["pipeline", "batch_commands"]].concat(),
             Some((entry, is_store)) if is_store && entry.is_log() => {
@@ -74,7 +74,7 @@ impl Options {
 /// `name` refers to the store, or `None` if the name is unknown.
 #[must_use]
 pub fn find(name: &str) -> Option<(&'static Entry, bool)> {
-    match Protocol::ALL.into_iter().find(|protocol| protocol.world() == name) {
+    match Protocol::ALL.into_iter().find(|protocol| protocol.script_name() == name) {
         Some(protocol) => Some((protocol.entry(), true)),
         None => Some((entry(name)?, false)),
     }

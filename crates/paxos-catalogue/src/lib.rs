@@ -235,13 +235,13 @@ impl Protocol {
     /// The format identifier of a node's records and messages, such as `paxos-log/1`. The version number increases
     /// whenever the format of the protocol, or of the `paxos-kv` commands that it carries, changes.
     #[must_use]
-    pub const fn words(self) -> &'static str {
+    pub const fn format_id(self) -> &'static str {
         self.names().format_id
     }
 
     /// The name that scripts and recorded runs use for a store on this protocol, such as `kv-raft`.
     #[must_use]
-    pub const fn world(self) -> &'static str {
+    pub const fn script_name(self) -> &'static str {
         self.names().store_name
     }
 
@@ -253,7 +253,7 @@ impl Protocol {
 
     /// Whether the protocol can recover a node that has lost its data. If it can't, such a node must not be restarted.
     #[must_use]
-    pub const fn recalls(self) -> bool {
+    pub const fn recovers_lost_disk(self) -> bool {
         matches!(self, Self::Multi)
     }
 
@@ -302,9 +302,9 @@ pub struct Options {
 
 /// Looks up a protocol by name and passes `visitor` the function that creates its processes.
 ///
-/// `name` is either the name of an [`Entry`] or that of a store, as [`Protocol::world`] returns it. `V` is the type of
-/// the values that the protocol chooses, except for registers and stores, which have their own value types. Returns
-/// `None` if the name is unknown.
+/// `name` is either the name of an [`Entry`] or that of a store, as [`Protocol::script_name`] returns it. `V` is the
+/// type of the values that the protocol chooses, except for registers and stores, which have their own value types.
+/// Returns `None` if the name is unknown.
 pub fn enter<V: Word, W: Visitor<V>>(name: &str, options: &Options, visitor: W) -> Option<W::Output> {
     let Options { log: log_options, thrifty, leases, store: store_options, answers: max_responses } = *options;
     let tuning = visitor.tuning();
@@ -330,7 +330,7 @@ pub fn enter<V: Word, W: Visitor<V>>(name: &str, options: &Options, visitor: W) 
         }
         "kv-cas" => visitor.store(move |id, quorums| match max_responses {
             None => Registers::new(id, quorums),
-            Some(limit) => Registers::new(id, quorums).remembering(limit),
+            Some(limit) => Registers::new(id, quorums).with_max_responses(limit),
         }),
         "kv-epaxos" => visitor.store(move |id, quorums| {
             let mut store = Egalitarian::new(id, quorums).retaining(log_options.retain).tuned(store_tuning);
@@ -339,14 +339,14 @@ pub fn enter<V: Word, W: Visitor<V>>(name: &str, options: &Options, visitor: W) 
                     .pipelining(store_options.pipeline, store_options.batch_commands)
                     .sending_once(Egalitarian::LONG);
             }
-            if let Some(limit) = max_responses { store.remembering(limit) } else { store }
+            if let Some(limit) = max_responses { store.with_max_responses(limit) } else { store }
         }),
         _ => return enter_with::<Store, V, W>(name, options, visitor),
     })
 }
 
 /// Like [`enter`], but creates a service with the state `S` in place of the key-value store. Returns `None` if `name`
-/// isn't the name of a log-based store, as [`Protocol::world`] returns it.
+/// isn't the name of a log-based store, as [`Protocol::script_name`] returns it.
 pub fn enter_with<S: State, V: Word, W: Visitor<V>>(name: &str, options: &Options, visitor: W) -> Option<W::Output> {
     let Options { log: log_options, thrifty, leases, store: store_options, .. } = *options;
     let tuning = visitor.tuning();
@@ -402,14 +402,14 @@ mod tests {
     #[test]
     fn recalls_is_true_only_for_protocols_that_can_recover() {
         for protocol in Protocol::ALL {
-            let can_recover = enter(protocol.world(), &Options::default(), CanRecover { incarnation: 1 });
-            assert_eq!(can_recover, Some(protocol.recalls()), "{protocol:?}");
+            let can_recover = enter(protocol.script_name(), &Options::default(), CanRecover { incarnation: 1 });
+            assert_eq!(can_recover, Some(protocol.recovers_lost_disk()), "{protocol:?}");
         }
     }
 
     #[test]
     fn a_header_records_every_shipped_tuning_option() {
-        for (protocol, unsupported_option) in [(Protocol::Raft.world(), "asks_again"), ("kv", "early_answers")] {
+        for (protocol, unsupported_option) in [(Protocol::Raft.script_name(), "asks_again"), ("kv", "early_answers")] {
             let mut header = paxos_run::Header::<()>::new(protocol, 3).unwrap();
             header.options.extend(options_for(protocol, Tuning::SHIPPED));
 

@@ -37,7 +37,7 @@ pub enum DecodeError {
     /// The payload ends in the middle of the value.
     Truncated,
     /// A length prefix in the payload declares more bytes than any payload can hold.
-    ClaimsTooMuch,
+    LengthExceedsInput,
     /// The payload has extra bytes after the value.
     Trailing {
         /// The number of bytes after the value.
@@ -52,7 +52,9 @@ impl fmt::Display for DecodeError {
         match self {
             Self::TooLong { length } => write!(f, "the payload is {length} bytes long, but the limit is {MAX_PAYLOAD}"),
             Self::Truncated => write!(f, "the data is shorter than expected"),
-            Self::ClaimsTooMuch => write!(f, "the payload contains a length above the limit of {MAX_PAYLOAD} bytes"),
+            Self::LengthExceedsInput => {
+                write!(f, "the payload contains a length above the limit of {MAX_PAYLOAD} bytes")
+            }
             Self::Trailing { unread: 1 } => write!(f, "the payload has 1 extra byte after the value"),
             Self::Trailing { unread } => write!(f, "the payload has {unread} extra bytes after the value"),
             Self::Malformed(reason) => write!(f, "the payload is not a valid {EXPECTED_TYPE_PHRASE}: {reason}"),

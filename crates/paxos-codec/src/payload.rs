@@ -177,7 +177,7 @@ const CHUNK_BYTES: usize = 4 << 10;
 fn convert_decode_error(error: bincode::error::DecodeError) -> DecodeError {
     match error {
         bincode::error::DecodeError::UnexpectedEnd { .. } => DecodeError::Truncated,
-        bincode::error::DecodeError::LimitExceeded => DecodeError::ClaimsTooMuch,
+        bincode::error::DecodeError::LimitExceeded => DecodeError::LengthExceedsInput,
         other => DecodeError::Malformed(other.to_string()),
     }
 }

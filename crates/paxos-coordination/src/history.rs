@@ -5,7 +5,7 @@
 
 use alloc::vec::Vec;
 
-use paxos_kv::{Fold, Map};
+use paxos_kv::{DigestHasher, Map};
 use prost::bytes::Bytes;
 
 use crate::{
@@ -198,8 +198,9 @@ impl History {
 /// Extends the hash of all earlier changes with one more change.
 pub(crate) fn chain_hash(previous_hash: u64, change: &KeyValue) -> u64 {
     let numbers = [change.create_revision, change.mod_revision, change.version, change.lease];
-    let hasher =
-        numbers.into_iter().fold(Fold::new().word(previous_hash), |fold, number| fold.word(number.cast_unsigned()));
+    let hasher = numbers
+        .into_iter()
+        .fold(DigestHasher::new().word(previous_hash), |fold, number| fold.word(number.cast_unsigned()));
     hasher.bytes(&change.key).bytes(&change.value).finish()
 }
 

@@ -13,7 +13,7 @@ use core::{
     ops::Deref,
 };
 
-use paxos_kv::Fold;
+use paxos_kv::DigestHasher;
 use prost::bytes::Bytes;
 
 use crate::api::KeyValue;
@@ -226,7 +226,7 @@ impl Chunk {
 
 /// Returns the top byte of the key's hash.
 fn fingerprint(key: &[u8]) -> u8 {
-    Fold::new().bytes(key).finish().to_be_bytes()[0]
+    DigestHasher::new().bytes(key).finish().to_be_bytes()[0]
 }
 
 impl Entry {

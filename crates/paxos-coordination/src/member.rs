@@ -411,8 +411,8 @@ impl<S: Hosted> Process for Member<S> {
         self.service.past(node)
     }
 
-    fn times_shrunk(&self) -> u64 {
-        self.service.times_shrunk()
+    fn shrink_count(&self) -> u64 {
+        self.service.shrink_count()
     }
 
     /// Returns what `message` proves that its sender has stored.

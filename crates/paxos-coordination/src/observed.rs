@@ -34,8 +34,8 @@ impl<S: Hosted> Observed for Member<S> {
     }
 
     /// Returns the values that can be chosen without being requested, such as a no-op.
-    fn unasked() -> Vec<Self::Decree> {
-        InnerService::<S>::unasked()
+    fn implicit_values() -> Vec<Self::Decree> {
+        InnerService::<S>::implicit_values()
     }
 
     /// Creates the member that replaces this one after it loses its disk. It keeps the settings.
@@ -43,12 +43,12 @@ impl<S: Hosted> Observed for Member<S> {
         Some(Self::from_service(self.service.without_memory(incarnation)?, self.settings))
     }
 
-    fn first_members(&self) -> Option<String> {
-        self.service.first_members()
+    fn initial_members(&self) -> Option<String> {
+        self.service.initial_members()
     }
 
-    fn change_of_members(&self, value: &Self::Decree) -> Option<String> {
-        self.service.change_of_members(value)
+    fn membership_change(&self, value: &Self::Decree) -> Option<String> {
+        self.service.membership_change(value)
     }
 
     /// Returns the acceptor state that a restart would restore.
@@ -61,8 +61,8 @@ impl<S: Hosted> Observed for Member<S> {
     }
 
     /// Whether `timer` may fire in a model checker's search or a random run.
-    fn is_searched(timer: Self::Timer) -> bool {
-        InnerService::<S>::is_searched(timer)
+    fn may_fire_in_search(timer: Self::Timer) -> bool {
+        InnerService::<S>::may_fire_in_search(timer)
     }
 
     /// Returns the phase with which traces label `message`.

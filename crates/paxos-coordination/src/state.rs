@@ -6,7 +6,7 @@
 use alloc::{collections::BTreeMap, string::String, vec::Vec};
 use core::ops::Range;
 
-use paxos_kv::{Actions, Failure, Fold, Found, Operation, Outcome, Query, Reply, State, Timer};
+use paxos_kv::{Actions, DigestHasher, Failure, Found, Operation, Outcome, Query, Reply, State, Timer};
 use paxos_messages::{Ballot, Bytes};
 use prost::Message as _;
 
@@ -56,7 +56,7 @@ impl State for Store {
             .into_iter()
             .chain(counters)
             .chain(self.waiting_halves.keys().copied())
-            .fold(Fold::new(), Fold::word);
+            .fold(DigestHasher::new(), DigestHasher::word);
         [self.key_count() as u64, hasher.finish()]
     }
 

@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use paxos_messages::CommandId;
 use paxos_process::{NodeId, Value};
 
-pub use keys::{Cell, Highest, Keys, Numbers};
+pub use keys::{Cell, HighestIds, KeyCounters, Keys};
 
 /// A command for the replicated state machine. Every method must be deterministic, so that it gives the same result on
 /// every node.

@@ -119,7 +119,7 @@ mod replica;
 // This module comes after `replica` so that rustdoc lists its methods last.
 mod observed;
 
-pub use command::{Access, Cell, Command, Content, Deps, Highest, Keys, Numbers};
+pub use command::{Access, Cell, Command, Content, Deps, HighestIds, KeyCounters, Keys};
 pub use message::{Effects, Event, Message, Output, Page, Record, Report, Request, Timer};
 pub use note::Note;
 pub use paxos_messages::{self as messages, CommandId, Tunable, Tuning};

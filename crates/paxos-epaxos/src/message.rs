@@ -10,7 +10,7 @@ use core::{ops::RangeInclusive, time::Duration};
 
 use paxos_messages::{Ballot, CommandId, Phase, Timed, Timeouts, Vote, single};
 
-use crate::{Cell, Command, Content, Deps, Numbers};
+use crate::{Cell, Command, Content, Deps, KeyCounters};
 
 /// An input to a [`Replica`](crate::Replica): its startup, a message, a timeout or a request.
 pub type Event<C> = paxos_process::Event<Message<C>, Timer, Request<C>>;
@@ -258,5 +258,5 @@ pub struct Page<K, S> {
     pub later: Vec<CommandId>,
     /// Set only on the last page. It holds each owner's executed commands up to the first gap, followed by the highest
     /// commands that read all keys or write any key.
-    pub end: Option<(Deps, Numbers)>,
+    pub end: Option<(Deps, KeyCounters)>,
 }

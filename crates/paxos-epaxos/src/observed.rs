@@ -137,7 +137,7 @@ impl<C: Command> Observed for Replica<C> {
     }
 
     /// Returns the values that can be chosen although no client proposed them.
-    fn unasked() -> Vec<Content<C>> {
+    fn implicit_values() -> Vec<Content<C>> {
         vec![Content::Noop]
     }
 

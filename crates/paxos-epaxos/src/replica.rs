@@ -298,7 +298,7 @@ impl<C: Command> Process for Replica<C> {
 
     /// Summarises what `node` is known to have stored, so that drivers can detect an outdated copy of its data.
     fn past(&self, node: NodeId) -> Past {
-        self.past_of(node)
+        self.summary_of(node)
     }
 
     fn past_in(message: &Message<C>) -> Past {

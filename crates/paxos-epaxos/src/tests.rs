@@ -316,7 +316,7 @@ fn a_single_node_cluster_executes_commands() {
     }
     cluster.deliver_among(&[1]);
 
-    assert_eq!((cluster.value(1, 'x'), cluster.nodes[0].is_at_rest()), ("ab".into(), true));
+    assert_eq!((cluster.value(1, 'x'), cluster.nodes[0].is_quiescent()), ("ab".into(), true));
 }
 
 #[test]

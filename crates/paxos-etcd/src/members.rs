@@ -208,7 +208,7 @@ pub(crate) async fn move_leader(node: &NodeHandle, member: Id, budget: TimeBudge
             && leader_status.leads
         {
             // Give up if the leader keeps changing, because two callers could otherwise undo each other's transfers.
-            if !transfers.may_ask(leader_status.ballot) {
+            if !transfers.try_ask(leader_status.ballot) {
                 return Err(Status::unavailable("etcdserver: leader changed"));
             }
             drop(node.send(Ask::Transfer(target))); // this request has no reply

@@ -7,7 +7,7 @@ use std::{
 };
 
 use paxos_coordination::TICK;
-use paxos_kv::Fold;
+use paxos_kv::DigestHasher;
 use paxos_server::{etcd::Running, readiness::Obstacle};
 use tokio::sync::{Mutex, Notify, Semaphore, watch};
 
@@ -66,7 +66,7 @@ pub(crate) struct SharedState {
 
 impl SharedState {
     pub(crate) fn new(running: Running) -> Self {
-        let cluster_id = Fold::new().bytes(running.cluster.as_bytes()).finish();
+        let cluster_id = DigestHasher::new().bytes(running.cluster.as_bytes()).finish();
         let first_request_id = RandomState::new().hash_one(running.id);
 
         Self {

@@ -76,8 +76,8 @@ impl Cluster {
         loop {
             match self.supervisor.next_event(Instant::now() + COMMAND_TIMEOUT).unwrap().expect("the node starts") {
                 Event::Ready { .. } => return,
-                // `last_words` is the last message in the node's log.
-                Event::Ended { node, .. } => panic!("{}", self.supervisor.cluster.last_words(node)),
+                // `last_log_message` is the last message in the node's log.
+                Event::Ended { node, .. } => panic!("{}", self.supervisor.cluster.last_log_message(node)),
                 _ => {}
             }
         }

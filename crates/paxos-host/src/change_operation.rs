@@ -196,7 +196,7 @@ impl ChangeOperation {
         let awaits_own_change = objection == Objection::InProgress
             && self.may_have_proposed
             && now < self.timeout.saturating_add(self.grace_period);
-        let is_permanent = !objection.may_pass();
+        let is_permanent = !objection.is_transient();
 
         if has_given_up_on_nodes || is_permanent {
             self.on_failure(ChangeFailure::Rejected(objection))

@@ -9,7 +9,7 @@
 //! | `overview.rs` | combines the reports of all nodes for an operator |
 //! | `tolerance.rs` | [`tolerated`], which counts how many more voters can fail |
 //!
-//! `paxos-server` re-exports [`Readiness`], [`Obstacle`], [`tolerated`] and [`roughly`].
+//! `paxos-server` re-exports [`Readiness`], [`Obstacle`], [`tolerated`] and [`format_duration`].
 
 mod lag;
 mod meter;
@@ -19,5 +19,5 @@ mod tolerance;
 
 pub use lag::is_settled;
 pub use meter::{LinkStats, ReadinessMeter};
-pub use report::{Obstacle, Readiness, Verdict, roughly};
+pub use report::{Obstacle, Readiness, Verdict, format_duration};
 pub use tolerance::tolerated;

@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use paxos_process::{NodeId, NodeSet, Syncs};
+use paxos_process::{NodeId, NodeSet, SyncPolicy};
 
 /// A follower that can vote now, with the leader's measurements of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,8 +22,8 @@ pub enum TransferReason<'a> {
     /// The leader is about to stop, so any successor is better than none. Holds the nodes that it has already tried
     /// without success.
     Stopping(NodeSet),
-    /// The leader's disk is [behind](Syncs::is_behind). The function returns whether a set of nodes can elect a leader
-    /// and choose values.
+    /// The leader's disk is [behind](SyncPolicy::is_behind). The function returns whether a set of nodes can elect a
+    /// leader and choose values.
     SlowDisk(&'a dyn Fn(NodeSet) -> bool),
 }
 
@@ -51,7 +51,7 @@ pub fn choose_successor(reason: TransferReason<'_>, followers: &[Follower]) -> O
 }
 
 /// A disk counts as working if its last sync took less than this.
-pub(crate) const SLOW_SYNC_THRESHOLD: Duration = Syncs::LONG.checked_div(2).unwrap();
+pub(crate) const SLOW_SYNC_THRESHOLD: Duration = SyncPolicy::SLOW_SYNC.checked_div(2).unwrap();
 
 #[cfg(test)]
 mod tests {

@@ -14,13 +14,13 @@
 //! sent                            v1             v2
 //! ```
 //!
-//! [`Syncs`] decides whether the process keeps running during a round. The records and votes themselves stay with the
-//! *driver*, the code in `paxos-node` or `paxos-sim` that performs the I/O. After each batch, the driver reports them,
-//! calls [`Writer::end_batch`], and performs each [`Action`] that [`Writer::next_action`] returns.
+//! [`SyncPolicy`] decides whether the process keeps running during a round. The records and votes themselves stay with
+//! the *driver*, the code in `paxos-node` or `paxos-sim` that performs the I/O. After each batch, the driver reports
+//! them, calls [`Writer::end_batch`], and performs each [`Action`] that [`Writer::next_action`] returns.
 
 use core::{mem, time::Duration};
 
-use paxos_process::{NodeId, NodeSet, QUIET, Syncs};
+use paxos_process::{MAX_SYNC_DELAY, NodeId, NodeSet, SyncPolicy};
 
 /// Tracks the records and votes that are waiting for one node's disk, and what the disk is doing.
 #[derive(Debug)]
@@ -29,7 +29,7 @@ pub struct Writer {
     /// Whether the disk has its own thread, so that the process can keep running during a job.
     has_disk_thread: bool,
     /// The policy for timeouts and pauses, based on recent sync durations.
-    syncs: Syncs,
+    syncs: SyncPolicy,
     /// The records that the running sync covers, and their votes. If no sync is running, these votes can be sent.
     current_group: SyncGroup,
     /// The records that the next sync must cover, and their votes.
@@ -39,7 +39,7 @@ pub struct Writer {
     wait_timeout: Option<Duration>,
     /// The activity of the last batch, until that batch has had its chance to start a round.
     pending_batch: Option<Activity>,
-    /// When the [pause](Syncs::pause) before the next sync ends.
+    /// When the [pause](SyncPolicy::pause) before the next sync ends.
     pause_until: Option<Duration>,
     /// Whether this round starts a new log for which the driver has yet to take the checkpoint.
     needs_checkpoint: bool,
@@ -163,7 +163,7 @@ impl Writer {
         Self {
             node,
             has_disk_thread,
-            syncs: Syncs::default(),
+            syncs: SyncPolicy::default(),
             current_group: SyncGroup::default(),
             next_group: SyncGroup::default(),
             stage: Stage::BetweenRounds,
@@ -257,7 +257,7 @@ impl Writer {
 
         let can_keep_running = self.has_disk_thread && activity != Activity::Stopping;
         let is_urgent = self.next_group.is_urgent || log.decides_alone;
-        self.wait_timeout = self.syncs.patience(is_urgent).filter(|_| can_keep_running);
+        self.wait_timeout = self.syncs.timeout(is_urgent).filter(|_| can_keep_running);
         self.needs_checkpoint = log.is_long;
         self.is_writing_new_log |= log.is_long;
         self.pause_until = None;
@@ -273,13 +273,13 @@ impl Writer {
 
     /// Whether to start a round after a batch with this `activity`. Unless the node is stopping or its log is too
     /// long, records that no vote is waiting for are synced only once they are large, or once they have waited for
-    /// [`QUIET`] and the process is idle.
+    /// [`MAX_SYNC_DELAY`] and the process is idle.
     fn is_round_due(&self, now: Duration, activity: Activity, is_log_long: bool) -> bool {
         match activity {
             Activity::Stopping => self.next_group.unsynced_since.is_some(),
             _ if self.next_group.vote_count > 0 => self.pause_until.is_none_or(|end| now >= end),
             _ if self.next_group.bytes >= EAGER_SYNC_BYTES => true,
-            Activity::Idle => self.next_group.unsynced_since.is_some_and(|since| now >= since + QUIET),
+            Activity::Idle => self.next_group.unsynced_since.is_some_and(|since| now >= since + MAX_SYNC_DELAY),
             // Only a busy process starts a round for a new log. If an idle one did, the end of each round would start
             // the next.
             Activity::Busy => is_log_long || (self.is_writing_new_log && self.next_group.unsynced_since.is_none()),
@@ -327,15 +327,15 @@ impl Writer {
     #[must_use]
     pub fn must_wait(&self, now: Duration) -> bool {
         self.job_duration(now)
-            .is_some_and(|elapsed| self.wait_timeout.is_none() || Syncs::must_wait(elapsed, self.unsynced_bytes()))
+            .is_some_and(|elapsed| self.wait_timeout.is_none() || SyncPolicy::must_wait(elapsed, self.unsynced_bytes()))
     }
 
     /// Whether the running job has taken so long that the process was paused. When such a job finishes, the driver must
-    /// reset its [`Silence`](paxos_process::Silence). Otherwise the node would mistake its own pause for a slow peer,
-    /// and a longer timeout would delay the election that follows the stall.
+    /// reset its [`Silence`](paxos_process::MessageGaps). Otherwise the node would mistake its own pause for a slow
+    /// peer, and a longer timeout would delay the election that follows the stall.
     #[must_use]
     pub fn is_stalled(&self, now: Duration) -> bool {
-        self.job_duration(now).is_some_and(|elapsed| Syncs::must_wait(elapsed, /* unsynced_bytes */ 0))
+        self.job_duration(now).is_some_and(|elapsed| SyncPolicy::must_wait(elapsed, /* unsynced_bytes */ 0))
     }
 
     /// Returns what the node should do about its disk before the next batch.
@@ -343,7 +343,7 @@ impl Writer {
         let mut advice = Advice { take_snapshot: mem::take(&mut self.wants_snapshot), ..Advice::default() };
 
         let bytes = self.unsynced_bytes();
-        let Some(elapsed) = self.job_duration(now).filter(|elapsed| Syncs::is_behind(*elapsed, bytes)) else {
+        let Some(elapsed) = self.job_duration(now).filter(|elapsed| SyncPolicy::is_behind(*elapsed, bytes)) else {
             return advice;
         };
         advice.warning = restart_if_elapsed(&mut self.last_warning_at, now, WARNING_INTERVAL).then_some(elapsed);
@@ -352,7 +352,7 @@ impl Writer {
         // their disks have shown that they haven't stalled too.
         let first_vote_at = self.current_group.first_vote_at.or(self.next_group.first_vote_at);
         let vote_wait = first_vote_at.map_or(Duration::ZERO, |start| now.saturating_sub(start));
-        advice.transfer_leadership = Syncs::is_behind(vote_wait, bytes)
+        advice.transfer_leadership = SyncPolicy::is_behind(vote_wait, bytes)
             && restart_if_elapsed(&mut self.last_transfer_advice_at, now, TRANSFER_ADVICE_INTERVAL);
         advice
     }
@@ -362,9 +362,9 @@ impl Writer {
     pub fn next_wakeup(&self, now: Duration) -> Option<Duration> {
         match self.stage {
             // Wake up when the disk counts as behind, and from then on to repeat the advice.
-            Stage::Running(_, since) => Some((since + Syncs::LONG).max(now + TRANSFER_ADVICE_INTERVAL)),
+            Stage::Running(_, since) => Some((since + SyncPolicy::SLOW_SYNC).max(now + TRANSFER_ADVICE_INTERVAL)),
             Stage::BetweenRounds | Stage::Ready(_) => {
-                self.pause_until.or(self.next_group.unsynced_since.map(|since| since + QUIET))
+                self.pause_until.or(self.next_group.unsynced_since.map(|since| since + MAX_SYNC_DELAY))
             }
         }
     }
@@ -398,7 +398,7 @@ fn restart_if_elapsed(last: &mut Option<Duration>, now: Duration, interval: Dura
 }
 
 /// The size of the waiting records at which a sync starts even though no vote needs it.
-const EAGER_SYNC_BYTES: u64 = Syncs::MANY / 4;
+const EAGER_SYNC_BYTES: u64 = SyncPolicy::MAX_UNSYNCED_BYTES / 4;
 /// How often the advice to transfer leadership is repeated. A leader drops the advice if its successor doesn't catch up
 /// soon.
 const TRANSFER_ADVICE_INTERVAL: Duration = Duration::from_millis(100);

@@ -20,14 +20,16 @@ pub enum Message<V> {
     Ask {
         /// The sender's incarnation number, which distinguishes its runs. It keeps replies to queries from before a
         /// restart from being counted.
-        life: u64,
+        #[cfg_attr(feature = "serde", serde(rename = "life"))] // the name in recorded runs
+        incarnation: u64,
         /// The sequence number of this query within the incarnation.
         question: u64,
     },
     /// The reply to an `Ask`, which guarantees that the sender hasn't voted in any slot from `upto` onwards.
     Heard {
         /// The incarnation number, copied from the `Ask`.
-        life: u64,
+        #[cfg_attr(feature = "serde", serde(rename = "life"))] // the name in recorded runs
+        incarnation: u64,
         /// The query's sequence number, copied from the `Ask`.
         question: u64,
         /// The slot after the highest one for which the sender has received a message.
@@ -89,7 +91,7 @@ impl<V> Message<V> {
 /// `Learned` serves as the heartbeat, and its slot shows how much of the log is chosen. There is no leader, so the
 /// ballot is always [`Ballot::FAST`].
 impl<V> Heartbeat for Message<V> {
-    fn sign_of_life(&self, _: NodeId) -> Option<(Ballot, Slot)> {
+    fn chosen_report(&self, _: NodeId) -> Option<(Ballot, Slot)> {
         if let Self::Learned { upto } = self { Some((Ballot::FAST, *upto)) } else { None }
     }
 }

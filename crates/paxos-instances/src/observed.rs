@@ -49,7 +49,7 @@ impl<V: Value, D: Decision<Entry<V>>> Observed for Replica<D, V> {
     }
 
     /// Returns the values that can be chosen although no client proposed them.
-    fn unasked() -> Vec<Entry<V>> {
+    fn implicit_values() -> Vec<Entry<V>> {
         vec![Entry::Noop]
     }
 
@@ -59,7 +59,7 @@ impl<V: Value, D: Decision<Entry<V>>> Observed for Replica<D, V> {
     }
 
     fn memory_of(&self, first: Slot, last: Slot) -> Memory<Entry<V>> {
-        self.collect_memory(self.instances.from(first).take_while(|(slot, _)| *slot <= last))
+        self.collect_memory(self.instances.iter_from(first).take_while(|(slot, _)| *slot <= last))
     }
 
     fn phase(message: &Message<V>) -> Phase {

@@ -11,7 +11,7 @@ use crate::{Decision, Message, Replica};
 
 impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
     /// Returns what this node knows `node` to have stored.
-    pub(crate) fn past_of(&self, node: NodeId) -> Past {
+    pub(crate) fn summary_of(&self, node: NodeId) -> Past {
         if node == self.id {
             return past_ending_at(self.next_free_slot);
         }

@@ -3,7 +3,7 @@
 
 use alloc::vec::Vec;
 
-use paxos_learner::multi::PAGE;
+use paxos_learner::multi::SLOTS_PER_FETCH;
 use paxos_messages::{Slot, multi::Entry, single};
 use paxos_process::Value;
 
@@ -123,7 +123,7 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
         let first_unlearned = self.learned();
         let is_stalled = self.learned_at_last_timeout.replace(first_unlearned) == Some(first_unlearned);
         if is_stalled {
-            let end = self.next_free_slot.0.min(first_undecided.0.saturating_add(PAGE));
+            let end = self.next_free_slot.0.min(first_undecided.0.saturating_add(SLOTS_PER_FETCH));
             for slot in (first_undecided.0..end).map(Slot) {
                 self.step_instance(slot, single::Event::Request(single::Request::Propose(Entry::Noop)), out);
             }

@@ -134,7 +134,7 @@ impl Reads {
     /// Sends an `Ask`. It waits for a sync, so that the incarnation number is durable first.
     fn send_query<V>(&self, query: u64, recipients: NodeSet, out: &mut Effects<V>) {
         if !recipients.is_empty() {
-            out.send_after_sync(recipients, Message::Ask { life: self.incarnation, question: query });
+            out.send_after_sync(recipients, Message::Ask { incarnation: self.incarnation, question: query });
         }
     }
 

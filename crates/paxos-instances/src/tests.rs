@@ -143,7 +143,7 @@ fn a_read_fills_the_slots_that_it_waits_for() {
     step(&mut replica, Event::Request(Request::Read(1)));
 
     // n2 replies to the read's query that slot 0 is in use.
-    let message = Message::Heard { life: 1, question: 1, upto: Slot(1) };
+    let message = Message::Heard { incarnation: 1, question: 1, upto: Slot(1) };
     assert!(step(&mut replica, Event::Receive { from: NodeId(2), message }).outputs.is_empty(), "slot 0 may be chosen");
 
     let timeout_effects = [0; 2].map(|_| step(&mut replica, Event::Timeout(Timer::Election)));
@@ -165,7 +165,7 @@ fn replica_with_reads(tuning: Tuning, read_ids: impl IntoIterator<Item = u64>) -
 
 /// Delivers a reply to a query of the first incarnation, and returns the replica's outputs.
 fn receive_reply(replica: &mut OfBasic<char>, from: u8, query: u64, upto: u64) -> Vec<Output<char>> {
-    let message = Message::Heard { life: 1, question: query, upto: Slot(upto) };
+    let message = Message::Heard { incarnation: 1, question: query, upto: Slot(upto) };
     step(replica, Event::Receive { from: NodeId(from), message }).outputs
 }
 
@@ -177,7 +177,7 @@ fn a_cut_off_node_retransmits_only_its_newest_query() {
         out.sends_after_sync.into_iter().map(|sent| sent.message).collect()
     };
 
-    assert_eq!(retransmitted_queries(Tuning::SHIPPED), [Message::Ask { life: 1, question: 100 }]);
+    assert_eq!(retransmitted_queries(Tuning::SHIPPED), [Message::Ask { incarnation: 1, question: 100 }]);
     assert_eq!(retransmitted_queries(Tuning::NONE).len(), 100, "older recordings depend on this");
 }
 

@@ -27,7 +27,7 @@
 //! cluster that sent more than half of the responses. From then on it rejects nodes from other clusters. If another
 //! cluster responds at more than half of the addresses, as happens after a restore, the client switches to that cluster
 //! and opens a new session. A write that the old cluster may have received fails with [`Error::Unknown`]. Call
-//! [`Client::stay`] to prevent the switch.
+//! [`Client::pin_cluster`] to prevent the switch.
 //!
 //! # Retries
 //!
@@ -173,7 +173,7 @@ impl Client {
     /// running. Connections to the other nodes run on `runtime`, so they keep working while the callers' runtimes are
     /// idle.
     #[doc(hidden)]
-    pub fn beside(
+    pub fn in_process(
         nodes: BTreeMap<NodeId, Address>,
         config: &Config,
         local_node: NodeId,
@@ -181,7 +181,7 @@ impl Client {
         find_sender: impl Fn() -> Option<AskOwn> + Send + Sync + 'static,
     ) -> Self {
         Self::build(nodes, config, Some(LocalNode { node: local_node, find_sender: Box::new(find_sender), runtime }))
-            .stay()
+            .pin_cluster()
     }
 
     fn build(nodes: BTreeMap<NodeId, Address>, config: &Config, local_node: Option<LocalNode>) -> Self {
@@ -195,7 +195,7 @@ impl Client {
     /// [another one](self#other-clusters). Use this when several requests must reach the same store, such as the
     /// requests for the pages of a range.
     #[must_use]
-    pub fn stay(self) -> Self {
+    pub fn pin_cluster(self) -> Self {
         self.0.router.pin_cluster();
         self
     }

@@ -35,7 +35,7 @@ pub(crate) use client_types::TypeConflicts;
 #[cfg(feature = "client")]
 pub(crate) use encoding::NO_FIELD_NAMES_HINT;
 pub(crate) use encoding::RejectionQuery;
-pub use encoding::encoding_mistake;
+pub use encoding::round_trip_error;
 use encoding::{Switch, decode_chosen_command, decode_query, decode_request, encode_value, name_hash};
 use erased::AnySaving;
 pub use erased::Upgrade;
@@ -46,7 +46,9 @@ pub use state_machine::StateMachine;
 pub use survey::{Outdated, Survey};
 use versioned::Versioned;
 
-use crate::{Actions, Failure, Found, Operation, Outcome, Query, Reply, State, Timer, hash::Fold, wire::Reader};
+use crate::{
+    Actions, Failure, Found, Operation, Outcome, Query, Reply, State, Timer, hash::DigestHasher, wire::Reader,
+};
 
 /// Adapts the [`StateMachine`] `M` to the [`State`] that a service replicates. `P` is the [`NodePart`] that runs on
 /// each node.
@@ -129,7 +131,7 @@ impl<M: StateMachine, P> Custom<M, P> {
             (encoded_answer, answer)
         };
 
-        let hasher = Fold::new().word(self.history_hash).bytes(command);
+        let hasher = DigestHasher::new().word(self.history_hash).bytes(command);
         self.history_hash = hasher.bytes(encoded_answer.as_ref().map_or(&[], Bytes::as_slice)).finish();
         (Outcome::Found(Found::Value(encoded_answer)), answer)
     }

@@ -7,9 +7,9 @@
 /// An incremental 64-bit hasher. It mixes in each word with a single multiplication, and then folds the two halves of
 /// the 128-bit product together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Fold(u64);
+pub struct DigestHasher(u64);
 
-impl Fold {
+impl DigestHasher {
     /// Creates a hasher with no input.
     #[must_use]
     #[expect(clippy::new_without_default, reason = "a hash has no default")]
@@ -63,10 +63,10 @@ const SEED: u64 = 0x6a09_e667_f3bc_c909;
 mod tests {
     use alloc::{collections::BTreeSet, vec::Vec};
 
-    use super::Fold;
+    use super::DigestHasher;
 
     fn hash(parts: &[&[u8]]) -> u64 {
-        parts.iter().fold(Fold::new(), |hasher, part| hasher.bytes(part)).finish()
+        parts.iter().fold(DigestHasher::new(), |hasher, part| hasher.bytes(part)).finish()
     }
 
     /// Nodes that run different versions compare their digests, so these values must never change.

@@ -135,10 +135,10 @@ pub use command::{
 pub use comparable::{AfterSlot, Comparable};
 #[cfg(feature = "custom")]
 pub use custom::{
-    Custom, NodePart, Outdated, PartEffects, Program, StateMachine, Survey, Upgrade, catch_panic, encoding_mistake,
-    is_panic_caught,
+    Custom, NodePart, Outdated, PartEffects, Program, StateMachine, Survey, Upgrade, catch_panic, is_panic_caught,
+    round_trip_error,
 };
-pub use hash::Fold;
+pub use hash::DigestHasher;
 pub use machine::Machine;
 pub use map::Map;
 pub use one_key::Next;

@@ -9,7 +9,7 @@ use paxos_messages::{Bytes, Slot, multi::Entry};
 
 use crate::{
     Actions, Batch, Command, Execution, Failure, Found, Operation, Outcome, Query, SessionId, State, Store, Witness,
-    hash::Fold, session::Sessions,
+    hash::DigestHasher, session::Sessions,
 };
 
 /// The replicated state machine: the client sessions and a [`State`] after applying a prefix of the log. The state is
@@ -172,8 +172,8 @@ impl<S: State> Machine<S> {
     /// keys. It does grow with the number of stored responses.
     #[must_use]
     pub fn digest(&self) -> u64 {
-        let hasher = Fold::new().word(self.applied.0).word(self.command_count);
-        let hasher = self.state.summary().into_iter().fold(hasher, Fold::word);
+        let hasher = DigestHasher::new().word(self.applied.0).word(self.command_count);
+        let hasher = self.state.summary().into_iter().fold(hasher, DigestHasher::word);
         self.sessions.add_to_digest(hasher).finish()
     }
 }

@@ -58,8 +58,8 @@ impl<R: Log + Observed<Decree = Entry<Batch>>, S: State> Observed for Service<R,
     }
 
     /// Returns the values that can be chosen without having been requested, such as a no-op.
-    fn unasked() -> Vec<Self::Decree> {
-        R::unasked()
+    fn implicit_values() -> Vec<Self::Decree> {
+        R::implicit_values()
     }
 
     /// Creates the node that replaces this one after it loses its disk.
@@ -67,12 +67,12 @@ impl<R: Log + Observed<Decree = Entry<Batch>>, S: State> Observed for Service<R,
         Some(self.empty_with_same_settings(self.replica().without_memory(incarnation)?))
     }
 
-    fn first_members(&self) -> Option<String> {
-        self.replica().first_members()
+    fn initial_members(&self) -> Option<String> {
+        self.replica().initial_members()
     }
 
-    fn change_of_members(&self, value: &Self::Decree) -> Option<String> {
-        self.replica().change_of_members(value)
+    fn membership_change(&self, value: &Self::Decree) -> Option<String> {
+        self.replica().membership_change(value)
     }
 
     /// Returns the replica's acceptor state.
@@ -86,8 +86,8 @@ impl<R: Log + Observed<Decree = Entry<Batch>>, S: State> Observed for Service<R,
 
     /// Returns whether the model checker or a random run may fire `timer`. This is true for any timer that doesn't
     /// belong to the replica.
-    fn is_searched(timer: Self::Timer) -> bool {
-        timer.try_into().map_or(true, R::is_searched)
+    fn may_fire_in_search(timer: Self::Timer) -> bool {
+        timer.try_into().map_or(true, R::may_fire_in_search)
     }
 
     fn phase(message: &Self::Message) -> Phase {

@@ -26,7 +26,7 @@ mod versions;
 
 use alloc::vec::Vec;
 
-use paxos_members::{Function, Report};
+use paxos_members::{Opaque, Report};
 use paxos_messages::{
     Ballot, Bytes, Slot, Tuning,
     multi::{self, Entry, Heartbeat, Timer},
@@ -57,7 +57,7 @@ impl<R> Log for R where
 }
 
 /// A function that returns a replica's membership report.
-type MembershipReporter<R> = Function<fn(&R) -> Option<Report>>;
+type MembershipReporter<R> = Opaque<fn(&R) -> Option<Report>>;
 
 /// One node of the replicated key-value store, or of another replicated [`State`]. `R` is the node's log replica.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -325,7 +325,7 @@ impl<R: Log, S: State> Service<R, S> {
     fn drive_replica(&mut self, event: EventOf<R>, out: &mut EffectsOf<Self>) {
         let mut next_event = Some(event);
         while let Some(event) = next_event {
-            let outputs = out.inside_with_timers(|out| self.replica.step(event, out));
+            let outputs = out.nested_with_timers(|out| self.replica.step(event, out));
             for output in outputs {
                 self.on_replica_output(output, out);
             }
@@ -441,8 +441,8 @@ impl<R: Log, S: State> Process for Service<R, S> {
         self.replica.missing_past()
     }
 
-    fn times_shrunk(&self) -> u64 {
-        self.shrink_tracker.times_shrunk
+    fn shrink_count(&self) -> u64 {
+        self.shrink_tracker.shrink_count
     }
 }
 

@@ -25,7 +25,7 @@ use alloc::{
 
 use paxos_messages::Bytes;
 
-use crate::{Failure, Found, Outcome, SessionId, Written, hash::Fold};
+use crate::{Failure, Found, Outcome, SessionId, Written, hash::DigestHasher};
 
 /// The number of operations in a session's window. The window starts at the first operation whose response the client
 /// hasn't acknowledged, and only operations within it are executed.
@@ -141,7 +141,7 @@ impl Sessions {
     }
 
     /// Adds the sessions to a digest. The cost grows with the number of stored responses.
-    pub(crate) fn add_to_digest(&self, mut hasher: Fold) -> Fold {
+    pub(crate) fn add_to_digest(&self, mut hasher: DigestHasher) -> DigestHasher {
         hasher = hasher.word(self.last_id).word(self.by_id.len() as u64);
         for (id, session) in &self.by_id {
             hasher = hasher.word(id.0).word(session.last_used).word(session.acknowledged);

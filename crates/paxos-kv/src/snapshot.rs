@@ -25,7 +25,7 @@ use paxos_messages::{Bytes, Slot};
 
 use crate::{
     MAX_SESSIONS, Machine, SessionId, State, WINDOW,
-    hash::Fold,
+    hash::DigestHasher,
     session::{self, Session, Sessions},
     wire::{Reader, put_u64},
 };
@@ -36,7 +36,7 @@ impl Machine {
     #[doc(hidden)]
     #[must_use]
     pub fn sealed(mut body: Vec<u8>) -> Bytes {
-        let checksum = Fold::new().bytes(&body).finish();
+        let checksum = DigestHasher::new().bytes(&body).finish();
         put_u64(&mut body, checksum);
         body.into()
     }
@@ -145,7 +145,7 @@ impl<S: State> Machine<S> {
         }
 
         let (body, checksum) = bytes.split_last_chunk::<8>().ok_or(RestoreError::Short)?;
-        if Fold::new().bytes(body).finish() != u64::from_le_bytes(*checksum) {
+        if DigestHasher::new().bytes(body).finish() != u64::from_le_bytes(*checksum) {
             return Err(RestoreError::Damaged);
         }
 
@@ -213,7 +213,7 @@ pub(crate) struct SnapshotWriter<S: State> {
     /// The offset in `buffer` at which the state's bytes start.
     state_offset: usize,
     /// The running checksum and the number of bytes that it covers. `None` until the whole state has been written.
-    checksum_progress: Option<(Fold, usize)>,
+    checksum_progress: Option<(DigestHasher, usize)>,
 }
 
 impl<S: State> SnapshotWriter<S> {
@@ -236,9 +236,9 @@ impl<S: State> SnapshotWriter<S> {
         let buffer = &mut self.buffer;
         let (hasher, hashed_len) = match self.checksum_progress {
             Some(progress) => progress,
-            // The state has just been completed. Start the checksum with the length, as `Fold::bytes` does.
+            // The state has just been completed. Start the checksum with the length, as `DigestHasher::bytes` does.
             None if S::write(&mut self.state_writer, buffer, buffer.len().saturating_add(chunk_bytes)) => {
-                (Fold::new().word(buffer.len() as u64), 0)
+                (DigestHasher::new().word(buffer.len() as u64), 0)
             }
             None => return None,
         };

@@ -8,7 +8,7 @@ use paxos_messages::{Bytes, multi};
 use crate::{
     Failure, Found, MAX_KEY, MAX_PAGE, MAX_PAGE_BYTES, MAX_STORE, MAX_VALUE, Next, Operation, Outcome, Page, Query,
     State, Written,
-    hash::Fold,
+    hash::DigestHasher,
     map::Map,
     wire::{Reader, put_bytes, put_key},
 };
@@ -73,7 +73,7 @@ impl Store {
     }
 
     pub(crate) fn put(&mut self, key: &[u8], value: Bytes) {
-        let hash = Fold::new().bytes(key).bytes(value.as_slice()).finish();
+        let hash = DigestHasher::new().bytes(key).bytes(value.as_slice()).finish();
         self.hash_sum = self.hash_sum.wrapping_add(hash);
         self.total_bytes += key.len() + value.len();
 

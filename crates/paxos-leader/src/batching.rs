@@ -7,7 +7,7 @@ use paxos_process::{EffectsOf, Event, EventOf, Process};
 
 /// Handles several events like [`Process::step_all`], but batches commands: each run of two or more consecutive
 /// commands is passed to `propose_batch` in a single call.
-pub fn step_together<P: Process<Request = Request<V>>, V>(
+pub fn step_batched<P: Process<Request = Request<V>>, V>(
     process: &mut P,
     events: impl IntoIterator<Item = EventOf<P>>,
     out: &mut EffectsOf<P>,

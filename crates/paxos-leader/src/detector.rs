@@ -84,9 +84,9 @@ impl Detector {
         self.quorums = quorums;
     }
 
-    /// Returns this node and the nodes that have replied since the last call to [`has_quorum`](Self::has_quorum).
+    /// Returns this node and the nodes that have replied since the last call to [`check_quorum`](Self::check_quorum).
     #[must_use]
-    pub const fn all_alive(&self) -> NodeSet {
+    pub const fn alive_nodes(&self) -> NodeSet {
         self.alive.with(self.id)
     }
 
@@ -167,7 +167,7 @@ impl Detector {
     /// If a follower refused until its own election timer fired, every election would have to wait for the timers of
     /// several nodes.
     #[must_use]
-    pub const fn is_willing(&self) -> bool {
+    pub const fn grants_pre_vote(&self) -> bool {
         (self.leader.is_none() || self.willing.contains(self.id)) && !self.started
     }
 
@@ -205,7 +205,7 @@ impl Detector {
 
     /// Returns whether this node may start a requested election now. If not, the election is postponed until
     /// [`suspect`](Self::suspect) returns true.
-    pub fn may_campaign(&mut self) -> bool {
+    pub fn try_campaign(&mut self) -> bool {
         self.eager = !self.may_vote();
         !self.eager
     }
@@ -223,7 +223,7 @@ impl Detector {
 
         out.set_timer(Timer::Election);
         out.cancel_timer(Timer::Suspicion);
-        self.is_enough(self.willing)
+        self.is_quorum(self.willing)
     }
 
     /// The number of this node's latest `Probe` or `PreVote`.
@@ -236,7 +236,7 @@ impl Detector {
     /// willing nodes now form a quorum both for the election and for the votes that follow it.
     pub fn on_willing(&mut self, from: NodeId, round: u64) -> bool {
         let is_current_probe = round == self.round && self.leader.is_none() && !self.willing.is_empty();
-        if is_current_probe && self.willing.insert(from) && self.is_enough(self.willing) {
+        if is_current_probe && self.willing.insert(from) && self.is_quorum(self.willing) {
             self.willing = NodeSet::EMPTY; // each `Probe` or `PreVote` starts at most one election
             return true;
         }
@@ -245,12 +245,12 @@ impl Detector {
 
     /// Whether `nodes` form a quorum both for an election and for the votes that follow it.
     #[must_use]
-    pub fn is_enough(&self, nodes: NodeSet) -> bool {
+    pub fn is_quorum(&self, nodes: NodeSet) -> bool {
         self.quorums.is_phase1(nodes) && self.quorums.is_phase2(nodes)
     }
 
     /// Records that a message from `leader` has arrived, and restarts the timers. Returns true if the leader is new.
-    pub fn heard<M, R, O>(&mut self, leader: NodeId, out: &mut Effects<M, R, Timer, O>) -> bool {
+    pub fn on_leader_message<M, R, O>(&mut self, leader: NodeId, out: &mut Effects<M, R, Timer, O>) -> bool {
         out.set_timer(Timer::Election);
         out.set_timer(Timer::Suspicion);
 
@@ -267,7 +267,7 @@ impl Detector {
     /// proposals, but they don't show that a quorum is responding, so they don't restart its timer.
     pub fn voted_for<M, R, O>(&mut self, proposer: NodeId, out: &mut Effects<M, R, Timer, O>) {
         if self.leader == Some(proposer) && proposer != self.id {
-            self.heard(proposer, out);
+            self.on_leader_message(proposer, out);
         }
     }
 
@@ -280,7 +280,7 @@ impl Detector {
     /// A duplicate `Prepare` is indistinguishable from a request for the next page, so it also restarts the timer, but
     /// it does no other harm. With loss detection, Multi-Paxos also calls this when it votes for the proposal of a new
     /// leader whose first heartbeat hasn't arrived yet.
-    pub fn election_goes_on<M, R, O>(&mut self, out: &mut Effects<M, R, Timer, O>) {
+    pub fn restart_election_timer<M, R, O>(&mut self, out: &mut Effects<M, R, Timer, O>) {
         out.set_timer(Timer::Election);
         // Late replies to this node's own `Probe` must not start an election now. A follower that merely suspects its
         // leader hasn't sent a `Probe`, and remains willing to help the next candidate.
@@ -291,7 +291,7 @@ impl Detector {
 
     /// Records that this node has been elected, and starts the heartbeats.
     pub fn elected<M, R, O>(&mut self, out: &mut Effects<M, R, Timer, O>) {
-        self.heard(self.id, out);
+        self.on_leader_message(self.id, out);
         self.alive = NodeSet::EMPTY;
         if self.may_vote() {
             out.cancel_timer(Timer::Suspicion); // otherwise this node is still waiting for a lease to expire
@@ -307,11 +307,11 @@ impl Detector {
     }
 
     /// Records that another node has replied to this leader's heartbeat.
-    pub fn alive(&mut self, from: NodeId) {
+    pub fn on_heartbeat_reply(&mut self, from: NodeId) {
         self.alive.insert(from);
     }
 
-    /// Whether `node` has replied since the last call to [`has_quorum`](Self::has_quorum).
+    /// Whether `node` has replied since the last call to [`check_quorum`](Self::check_quorum).
     #[must_use]
     pub const fn is_alive(&self, node: NodeId) -> bool {
         self.alive.contains(node)
@@ -320,7 +320,7 @@ impl Detector {
     /// Returns whether a quorum has replied to this leader since the last call, and restarts the election timer for the
     /// next check. Without a quorum, the leader should step down: it can't get anything chosen, and followers that
     /// still receive its heartbeats would keep waiting for it.
-    pub fn has_quorum<M, R, O>(&mut self, out: &mut Effects<M, R, Timer, O>) -> bool {
+    pub fn check_quorum<M, R, O>(&mut self, out: &mut Effects<M, R, Timer, O>) -> bool {
         let responsive_nodes = core::mem::take(&mut self.alive).with(self.id);
         out.set_timer(Timer::Election);
         self.quorums.is_phase2(responsive_nodes)

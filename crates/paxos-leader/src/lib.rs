@@ -7,8 +7,9 @@
 //! - [`Reads`] handles reads that bypass the log. A leader may serve them once a quorum has confirmed that it still
 //!   leads. With leases, one confirmation remains valid for a limited time.
 //! - [`Receipts`] distinguish a lost message from one that is still queued on a saturated link.
-//! - [`Handover`] tracks a leadership transfer, so that the leader can keep serving until its successor has caught up.
-//! - [`step_together`] batches the commands that a leader can propose in a single message.
+//! - [`LeadershipTransfer`] tracks a leadership transfer, so that the leader can keep serving until its successor has
+//!   caught up.
+//! - [`step_batched`] batches the commands that a leader can propose in a single message.
 //! - [`Options`] holds a log's settings.
 //!
 //! These types set timers and produce outputs, but they don't send messages or write records. The protocol queries the
@@ -53,21 +54,21 @@ mod backoff;
 mod batching;
 mod detector;
 mod driver;
-mod handover;
 mod lease;
 mod overlap;
 mod reads;
 mod receipts;
+mod transfer;
 
-pub use batching::step_together;
+pub use batching::step_batched;
 pub use detector::Detector;
 pub use driver::{Driver, Io};
-pub use handover::Handover;
 pub use paxos_messages as messages;
 pub use paxos_process as process;
 pub use paxos_quorums as quorums;
 pub use reads::Reads;
 pub use receipts::Receipts;
+pub use transfer::LeadershipTransfer;
 
 /// A log's settings. The nodes of a cluster may use different values, except that they must agree on `window` if the
 /// membership can change.

@@ -94,7 +94,7 @@ impl Reads {
 
     /// Queues a read for confirmation. Returns true if this starts a new round, in which case the leader must send a
     /// heartbeat.
-    pub fn ask(&mut self, read_id: u64) -> bool {
+    pub fn enqueue(&mut self, read_id: u64) -> bool {
         if self.overlap.try_push(read_id, &mut self.round) {
             return true;
         }
@@ -168,7 +168,7 @@ impl Reads {
 
     /// Ends the leases and fails all pending reads, because this node is no longer the leader. The failures name
     /// `leader` as the node to try instead.
-    pub fn give_up<M, R, T, V>(&mut self, leader: Option<NodeId>, out: &mut Effects<M, R, T, Output<V>>) {
+    pub fn fail_all<M, R, T, V>(&mut self, leader: Option<NodeId>, out: &mut Effects<M, R, T, Output<V>>) {
         self.end_leases();
         let reason = Refusal::NotLeader(leader);
         // Treating every set of nodes as a quorum drains all the overlapping reads.

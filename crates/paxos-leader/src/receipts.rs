@@ -22,16 +22,16 @@ impl Receipts {
     /// Receipts are enabled, and none has been requested yet.
     pub const ON: Self = Self(Some(BTreeMap::new()));
 
-    /// Whether receipts are enabled. If so, the leader must [request](Self::ask) them and give its heartbeats
+    /// Whether receipts are enabled. If so, the leader must [request](Self::request) them and give its heartbeats
     /// [new rounds](crate::Reads::new_round).
     #[must_use]
-    pub const fn are_on(&self) -> bool {
+    pub const fn is_enabled(&self) -> bool {
         self.0.is_some()
     }
 
     /// Starts waiting for a receipt from each of `nodes` that covers all messages sent so far. `round` is the round of
     /// the latest heartbeat.
-    pub fn ask(&mut self, nodes: NodeSet, round: u64) {
+    pub fn request(&mut self, nodes: NodeSet, round: u64) {
         if let Some(awaited_rounds) = &mut self.0 {
             awaited_rounds.extend(nodes.iter().map(|node| (node, round + 1)));
         }
@@ -39,7 +39,7 @@ impl Receipts {
 
     /// Records that `from` has replied to a heartbeat of this `round`. If that heartbeat was sent after the receipt was
     /// requested, the reply is the receipt.
-    pub fn answer(&mut self, from: NodeId, round: u64) {
+    pub fn on_reply(&mut self, from: NodeId, round: u64) {
         if let Some(awaited_rounds) = &mut self.0
             && awaited_rounds.get(&from).is_some_and(|first_round| round >= *first_round)
         {

@@ -12,7 +12,7 @@ use paxos_messages::{
 use paxos_process::{NodeId, NodeSet, TimerOp};
 use paxos_quorums::{Joint, Quorums};
 
-use crate::{Detector, Handover, Reads};
+use crate::{Detector, LeadershipTransfer, Reads};
 
 type Effects = paxos_messages::multi::Effects<u64>;
 
@@ -41,7 +41,7 @@ fn a_quorum_of_willing_nodes_starts_one_election() {
 
     detector.on_election_timeout(&mut out);
     assert!(!detector.on_willing(N2, 1) && !detector.on_willing(N2, 2));
-    detector.heard(N3, &mut out);
+    detector.on_leader_message(N3, &mut out);
     assert!(!detector.on_willing(N3, 2), "the node has a leader again");
 }
 
@@ -59,8 +59,8 @@ fn a_node_skips_the_probe_only_if_it_is_a_quorum_by_itself() {
 fn a_node_follows_a_leader_until_the_timer_fires() {
     let mut detector = Detector::new(N1, majority(3));
     let mut out = Effects::new();
-    assert!(detector.heard(N3, &mut out), "the leader is new");
-    assert!(!detector.heard(N3, &mut out), "the leader is known");
+    assert!(detector.on_leader_message(N3, &mut out), "the leader is new");
+    assert!(!detector.on_leader_message(N3, &mut out), "the leader is known");
     assert_eq!(detector.leader(), Some(N3));
 
     detector.on_election_timeout(&mut out);
@@ -77,25 +77,25 @@ fn a_node_follows_a_leader_until_the_timer_fires() {
 fn a_follower_that_suspects_its_leader_helps_to_replace_it() {
     let mut detector = Detector::new(N1, majority(3));
     let mut out = Effects::new();
-    assert!(detector.is_willing(), "a new node has no leader");
+    assert!(detector.grants_pre_vote(), "a new node has no leader");
     detector.suspect();
     assert!(!detector.on_willing(N2, 0), "this node has asked no question");
 
     for _ in 0..2 {
-        detector.heard(N3, &mut out);
-        assert!(out.timers.contains(&TimerOp::Set(Timer::Suspicion)) && !detector.is_willing());
+        detector.on_leader_message(N3, &mut out);
+        assert!(out.timers.contains(&TimerOp::Set(Timer::Suspicion)) && !detector.grants_pre_vote());
         detector.suspect();
-        assert!(detector.is_willing());
+        assert!(detector.grants_pre_vote());
         assert_eq!(detector.leader(), Some(N3), "clients still find the leader");
-        detector.election_goes_on(&mut out);
-        assert!(detector.is_willing(), "the first candidate may fail too");
+        detector.restart_election_timer(&mut out);
+        assert!(detector.grants_pre_vote(), "the first candidate may fail too");
     }
     assert!(!detector.on_willing(N2, 0), "this node has asked no question");
 
     detector.elected(&mut out);
     assert_eq!(out.timers[out.timers.len() - 2..], [TimerOp::Cancel(Timer::Suspicion), TimerOp::Set(Timer::Heartbeat)]);
     detector.suspect();
-    assert!(!detector.is_willing(), "a leader does not help to replace itself");
+    assert!(!detector.grants_pre_vote(), "a leader does not help to replace itself");
 }
 
 /// A follower restarts its timers when it votes for its leader's proposal. Voting for another proposer has no effect,
@@ -107,15 +107,15 @@ fn a_vote_for_the_leader_restarts_the_timers() {
     detector.voted_for(N3, &mut out);
     assert_eq!((detector.leader(), out.timers.len()), (None, 0), "only a heartbeat makes a leader known");
 
-    detector.heard(N3, &mut out);
+    detector.on_leader_message(N3, &mut out);
     detector.suspect();
     out.timers.clear();
     detector.voted_for(N2, &mut out);
-    assert!(detector.is_willing() && out.timers.is_empty());
+    assert!(detector.grants_pre_vote() && out.timers.is_empty());
 
     detector.voted_for(N3, &mut out);
     assert_eq!(out.timers, [Timer::Election, Timer::Suspicion].map(TimerOp::Set));
-    assert!(!detector.is_willing());
+    assert!(!detector.grants_pre_vote());
 
     detector.elected(&mut out);
     out.timers.clear();
@@ -135,12 +135,16 @@ fn a_leader_counts_only_replies_since_its_last_check() {
 
         for reply_count in 0..4 {
             for id in quorums.members().without(N1).iter().take(reply_count) {
-                detector.alive(id);
+                detector.on_heartbeat_reply(id);
             }
             let received_replies = reply_count.min(quorums.members().len() - 1);
-            assert_eq!(detector.has_quorum(&mut out), received_replies >= required_replies, "{reply_count}");
+            assert_eq!(detector.check_quorum(&mut out), received_replies >= required_replies, "{reply_count}");
         }
-        assert_eq!(detector.has_quorum(&mut out), required_replies == 0, "answers before the last check do not count");
+        assert_eq!(
+            detector.check_quorum(&mut out),
+            required_replies == 0,
+            "answers before the last check do not count"
+        );
     }
 }
 
@@ -178,7 +182,7 @@ fn a_lease_lasts_from_a_quorum_of_replies_until_its_timer_fires() {
     assert!(!reads.has_lease(), "the next lease has only one answer");
     assert!(has_lease_after_reply(&mut reads, N2, 2));
 
-    reads.give_up(None, &mut Effects::new());
+    reads.fail_all(None, &mut Effects::new());
     assert!(!reads.has_lease() && !has_lease_after_reply(&mut reads, N3, 2), "this node no longer leads");
 }
 
@@ -191,11 +195,11 @@ fn a_follower_waits_for_leases_to_expire_before_voting() {
     detector.set_leased(true);
 
     detector.start(&mut out);
-    assert!(!detector.may_vote() && !detector.may_campaign());
+    assert!(!detector.may_vote() && !detector.try_campaign());
     assert!(detector.suspect(), "the node may start the election now");
     assert!(detector.may_vote() && !detector.suspect());
 
-    detector.heard(N2, &mut out);
+    detector.on_leader_message(N2, &mut out);
     assert!(!detector.may_vote());
     detector.suspect();
     assert!(detector.may_vote());
@@ -211,10 +215,10 @@ fn a_follower_waits_for_every_leader_that_it_has_followed() {
     let mut detector = Detector::new(N1, majority(3));
     let mut out = Effects::new();
     detector.set_leased(true);
-    detector.heard(N2, &mut out);
+    detector.on_leader_message(N2, &mut out);
     assert!(detector.may_vote_without(NodeSet::only(N2)));
 
-    detector.heard(N3, &mut out);
+    detector.on_leader_message(N3, &mut out);
     assert!(!detector.may_vote_without(NodeSet::only(N3)));
 
     detector.elected(&mut out);
@@ -249,7 +253,7 @@ fn a_read_waits_for_replies_to_a_later_heartbeat() {
                 0 => {
                     request_rounds.push(round);
                     read_count += 1;
-                    reads.ask(read_count - 1)
+                    reads.enqueue(read_count - 1)
                 }
                 digit => {
                     let round = if digit < 4 { round } else { round.saturating_sub(1) };
@@ -283,7 +287,7 @@ fn a_read_waits_for_replies_to_a_later_heartbeat() {
 
         // When the node stops leading, every remaining read fails, in order.
         let served_count = out.outputs.len() as u64;
-        reads.give_up(None, &mut out);
+        reads.fail_all(None, &mut out);
         assert_eq!(out.outputs.len() as u64, read_count, "each read has one answer");
         let reason = Refusal::NotLeader(None);
         let failed_reads = (served_count..read_count).map(|read_id| Output::Unreadable { read: read_id, why: reason });
@@ -294,14 +298,15 @@ fn a_read_waits_for_replies_to_a_later_heartbeat() {
 #[test]
 fn a_successor_catches_up_when_it_is_missing_no_more_than_it_just_received() {
     let successor = NodeId(2);
-    let mut handover = Handover::new(true);
+    let mut handover = LeadershipTransfer::new(true);
     assert!(handover.request(successor, Slot(2), Slot(5)) && !handover.request(successor, Slot(2), Slot(7)));
     let mut after_timeout = handover.clone();
     let mut lagging = handover.clone();
 
     // Each report is a pair: the slot that the successor has reached, and the end of the leader's log.
-    let has_caught_up =
-        |handover: &mut Handover, (reached, log_end)| handover.answer(successor, Slot(reached), Slot(log_end));
+    let has_caught_up = |handover: &mut LeadershipTransfer, (reached, log_end)| {
+        handover.on_reply(successor, Slot(reached), Slot(log_end))
+    };
     assert_eq!([(4, 5), (5, 8), (8, 8)].map(|report| has_caught_up(&mut handover, report)), [false, true, false]);
     assert_eq!([(5, 9), (8, 9), (9, 13)].map(|report| has_caught_up(&mut lagging, report)), [false, false, true]);
 
@@ -313,8 +318,8 @@ fn a_successor_catches_up_when_it_is_missing_no_more_than_it_just_received() {
 
 #[test]
 fn a_request_for_another_successor_does_not_end_a_round() {
-    let mut handover = Handover::new(true);
+    let mut handover = LeadershipTransfer::new(true);
     assert!([2, 3].iter().all(|node| handover.request(NodeId(*node), Slot(0), Slot(1))));
     // n2 catches up first, which cancels the transfer to n3.
-    assert_eq!([2, 3].map(|node| handover.answer(NodeId(node), Slot(1), Slot(1))), [true, false]);
+    assert_eq!([2, 3].map(|node| handover.on_reply(NodeId(node), Slot(1), Slot(1))), [true, false]);
 }

@@ -29,7 +29,7 @@ use paxos_messages::{
 use paxos_process::{NodeId, Process, Value};
 use paxos_quorums::Quorums;
 
-pub use self::log::PAGE;
+pub use self::log::SLOTS_PER_FETCH;
 use self::{
     catch_up::Fetching,
     log::Log,
@@ -60,14 +60,14 @@ use self::{
 ///
 /// The remaining methods support tools and the extensions in `paxos-multi`.
 ///
-/// - **Handling messages without `step`**: [`proposal`](Self::proposal), [`proposals`](Self::proposals),
-///   [`vote`](Self::vote), [`votes`](Self::votes), [`mark_chosen_below`](Self::mark_chosen_below),
+/// - **Handling messages without `step`**: [`on_proposal`](Self::on_proposal), [`on_proposals`](Self::on_proposals),
+///   [`on_vote`](Self::on_vote), [`on_votes`](Self::on_votes), [`mark_chosen_below`](Self::mark_chosen_below),
 ///   [`learn_chosen`](Self::learn_chosen).
 /// - **Catching up faster**: [`is_behind`](Self::is_behind), [`fetch`](Self::fetch),
-///   [`is_fetching`](Self::is_fetching), [`turn_page`](Self::turn_page), [`page_end`](Self::page_end),
+///   [`is_fetching`](Self::is_fetching), [`continue_fetch`](Self::continue_fetch), [`page_end`](Self::page_end),
 ///   [`progress`](Self::progress), [`with_equal_snapshots`](Self::with_equal_snapshots),
 ///   [`has_equal_snapshots`](Self::has_equal_snapshots).
-/// - **Log compaction**: [`first`](Self::first), [`learned_by_all`](Self::learned_by_all).
+/// - **Log compaction**: [`first`](Self::first), [`note_learned_by_all`](Self::note_learned_by_all).
 /// - **Reducing the leader's work**: [`is_chosen_in`](Self::is_chosen_in).
 /// - **Membership changes**: [`set_voters`](Self::set_voters), [`receive`](Self::receive),
 ///   [`answer_fetch`](Self::answer_fetch), [`receive_snapshot`](Self::receive_snapshot).
@@ -158,7 +158,7 @@ impl<V: Value> Learner<V> {
     /// Whether all the values learned from `slot` onwards are known to be chosen from votes or marks in this ballot.
     #[must_use]
     pub fn is_chosen_in(&self, ballot: Ballot, slot: Slot) -> bool {
-        let mut batches = self.log.values.lists(slot..self.learned());
+        let mut batches = self.log.values.runs(slot..self.learned());
         slot >= self.first() && batches.all(|(_, votes)| votes.iter().all(|vote| vote.ballot == ballot))
     }
 
@@ -193,23 +193,23 @@ impl<V: Value> Learner<V> {
         match message {
             // This learner doesn't know whether a local acceptor has recorded the value, so it passes `false`.
             Message::Accept { ballot, slot, value, chosen } => {
-                self.proposal(slot, ballot, value, false);
+                self.on_proposal(slot, ballot, value, false);
                 self.mark_chosen_below(ballot, chosen, out);
             }
             Message::AcceptAll { proposals, chosen } => {
-                self.proposals(&proposals, false);
+                self.on_proposals(&proposals, false);
                 self.mark_chosen_below(proposals.ballot(), chosen, out);
             }
-            Message::Accepted { ballot, slot } => self.vote(from, slot, ballot, out),
-            Message::AcceptedAll { ballot, from: start, until } => self.votes(from, start..until, ballot, out),
+            Message::Accepted { ballot, slot } => self.on_vote(from, slot, ballot, out),
+            Message::AcceptedAll { ballot, from: start, until } => self.on_votes(from, start..until, ballot, out),
             Message::Heartbeat { ballot, chosen, everywhere, .. } => {
                 self.mark_chosen_below(ballot, chosen, out);
-                self.learned_by_all(everywhere);
+                self.note_learned_by_all(everywhere);
             }
             Message::Learn { slot, value } => {
                 self.note_value_received(from, slot);
                 self.learn_chosen(slot, value, out);
-                self.turn_page(from, out);
+                self.continue_fetch(from, out);
             }
             Message::Snapshot(part) | Message::SnapshotAndMembers(part, _) => {
                 self.receive_part(from, part, Record::Snapshot, out);
@@ -251,7 +251,7 @@ impl<V: Value> Learner<V> {
     }
 
     /// Notes that all members have learned every slot below `slot`, so no node needs those slots any more.
-    pub fn learned_by_all(&mut self, slot: Slot) {
+    pub fn note_learned_by_all(&mut self, slot: Slot) {
         self.log.note_learned_by_all(slot);
     }
 }
@@ -279,8 +279,8 @@ impl<V: Value> Process for Learner<V> {
         // The effects are discarded: the records are already on disk, and `tell` delivers the values later.
         let out = &mut Effects::new();
         match record {
-            Record::Accepted(slot, Vote { ballot, value }) => self.proposal(slot, ballot, value, true),
-            Record::AcceptedAll(proposals) => self.proposals(&proposals, true),
+            Record::Accepted(slot, Vote { ballot, value }) => self.on_proposal(slot, ballot, value, true),
+            Record::AcceptedAll(proposals) => self.on_proposals(&proposals, true),
             Record::Chosen(ballot, upto) => self.mark_chosen_below(ballot, upto, out),
             Record::Learned(slot, value) => self.learn_chosen(slot, value, out),
             Record::Snapshot(part) | Record::SnapshotAndMembers(part, _) => {

@@ -97,7 +97,7 @@ mod tests {
     /// Returns the configuration after the leader has proposed `next_members` and the change has been chosen. The
     /// change is converted to text and back, as it would be in the log.
     fn apply_change(current: &Configuration, mut next_members: Members) -> Configuration {
-        Roles::carry(&current.members, &mut next_members);
+        Roles::copy_forward(&current.members, &mut next_members);
         current.after(Slot(1), &Change::To(next_members.to_string().parse().unwrap())).unwrap()
     }
 

@@ -55,7 +55,7 @@ pub use addition::Addition;
 pub use configuration::{Change, Configuration, Members};
 #[doc(hidden)]
 pub use identity::{Identity, IdentityCheck};
-pub use membership::{Changeable, Commands, Function, Membership};
+pub use membership::{Changeable, Commands, Membership, Opaque};
 pub use objection::Objection;
 pub use paxos_messages as messages;
 pub use paxos_process as process;

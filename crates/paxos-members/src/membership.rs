@@ -32,8 +32,8 @@ pub trait Changeable {
 /// Converts between membership changes and an application's commands, which have type `V`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Commands<V> {
-    decode: Function<fn(&V) -> Option<Change>>,
-    encode: Function<fn(&Change) -> V>,
+    decode: Opaque<fn(&V) -> Option<Change>>,
+    encode: Opaque<fn(&Change) -> V>,
 }
 
 impl<V> Commands<V> {
@@ -43,7 +43,7 @@ impl<V> Commands<V> {
     /// for every command, so it should be fast. `encode` creates the command for a change.
     #[must_use]
     pub const fn new(decode: fn(&V) -> Option<Change>, encode: fn(&Change) -> V) -> Self {
-        Self { decode: Function(decode), encode: Function(encode) }
+        Self { decode: Opaque(decode), encode: Opaque(encode) }
     }
 }
 
@@ -64,35 +64,36 @@ impl<V: fmt::Display + FromStr> Commands<V> {
 /// Wraps a function that is part of a process's state. Comparisons and hashes ignore the function, because it never
 /// changes and its address differs from run to run.
 #[derive(Clone, Copy)]
-pub struct Function<F>(pub F);
+#[doc(hidden)]
+pub struct Opaque<F>(pub F);
 
-impl<F> PartialEq for Function<F> {
+impl<F> PartialEq for Opaque<F> {
     fn eq(&self, _: &Self) -> bool {
         true
     }
 }
 
-impl<F> Eq for Function<F> {}
+impl<F> Eq for Opaque<F> {}
 
-impl<F> PartialOrd for Function<F> {
+impl<F> PartialOrd for Opaque<F> {
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl<F> Ord for Function<F> {
+impl<F> Ord for Opaque<F> {
     fn cmp(&self, _: &Self) -> Ordering {
         Ordering::Equal
     }
 }
 
-impl<F> Hash for Function<F> {
+impl<F> Hash for Opaque<F> {
     fn hash<H: Hasher>(&self, _: &mut H) {
         let Self(_) = self;
     }
 }
 
-impl<F> fmt::Debug for Function<F> {
+impl<F> fmt::Debug for Opaque<F> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Function")
     }
@@ -126,20 +127,20 @@ impl<V> Membership<V> {
     }
 
     /// Returns the membership change that `command` represents, if any.
-    pub fn recognise(&self, command: &V) -> Option<Change> {
-        let Function(decode) = self.commands.decode;
+    pub fn parse_change(&self, command: &V) -> Option<Change> {
+        let Opaque(decode) = self.commands.decode;
         decode(command)
     }
 
     /// Returns the membership change that `entry` holds, if any.
     pub fn change(&self, entry: &Entry<V>) -> Option<Change> {
-        if let Entry::Command(command) = entry { self.recognise(command) } else { None }
+        if let Entry::Command(command) = entry { self.parse_change(command) } else { None }
     }
 
     /// Returns the command that represents `change`.
     #[must_use]
     pub fn command(&self, change: &Change) -> V {
-        let Function(encode) = self.commands.encode;
+        let Opaque(encode) = self.commands.encode;
         encode(change)
     }
 

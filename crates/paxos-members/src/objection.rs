@@ -80,7 +80,7 @@ impl Objection {
     /// Whether the rejection may be temporary. It can then go away without any action by the operator, so the request
     /// is worth retrying for a while.
     #[must_use]
-    pub const fn may_pass(&self) -> bool {
+    pub const fn is_transient(&self) -> bool {
         matches!(
             self,
             Self::Outdated

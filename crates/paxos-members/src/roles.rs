@@ -10,7 +10,8 @@
 //! are therefore encoded as a *note* that takes the place of n0's address, which nodes store but never connect to:
 //!
 //! ```text
-//! members 2: n1 n2 n3, learners n4 n5, n0 at roles/vote=4/stay=5/calls=9c01e7d2+51aa03f8, n4 at host:7004, n5 at host:7005
+//! members 2: n1 n2 n3, learners n4 n5, n0 at roles/vote=4/stay=5/calls=9c01e7d2+51aa03f8, n4 at host:7004, n5 at
+//! host:7005
 //! ```
 
 use alloc::{format, string::ToString, vec::Vec};
@@ -45,7 +46,7 @@ impl Roles {
 
     /// Copies the roles note from `current` to `next`, unless `next` has its own. The leader calls this to preserve the
     /// note, because only the changes planned by an [`Addition`](crate::Addition) include one.
-    pub fn carry(current: &Members, next: &mut Members) {
+    pub fn copy_forward(current: &Members, next: &mut Members) {
         if Self::is_note(current, NOTE_ID) && !next.nodes().contains(NOTE_ID) {
             next.addresses.entry(NOTE_ID).or_insert_with(|| current.addresses[&NOTE_ID].clone());
         }

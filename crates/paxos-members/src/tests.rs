@@ -70,8 +70,12 @@ fn a_change_has_no_effect_until_the_previous_one_is_settled() {
         ("members 3: n2 n3 n4, window 2", true), // a change that affects only learners needs no settling
     ];
 
-    for (slot, (text, has_effect)) in Slot(0).and_later().zip(changes) {
-        assert_eq!(membership.apply(slot, &membership.recognise(&text.into()).unwrap()), has_effect, "{slot}: {text}");
+    for (slot, (text, has_effect)) in Slot(0).onwards().zip(changes) {
+        assert_eq!(
+            membership.apply(slot, &membership.parse_change(&text.into()).unwrap()),
+            has_effect,
+            "{slot}: {text}"
+        );
     }
     // n1 may stop once the first change is settled in s5, and the learner n5 once it is removed in s10.
     assert_eq!([1, 2, 5, 6, 11].map(|upto| membership.at(Slot(upto)).may_stop().len()), [0, 0, 0, 1, 2]);

@@ -180,19 +180,19 @@ pub trait Observed: Process {
     }
 
     /// Values that can be chosen even though no application has proposed them, such as a no-op.
-    fn unasked() -> Vec<Self::Decree> {
+    fn implicit_values() -> Vec<Self::Decree> {
         Vec::new()
     }
 
     /// If the log supports membership changes, returns its initial members in the text form of `Members` from
     /// `paxos-members`.
-    fn first_members(&self) -> Option<String> {
+    fn initial_members(&self) -> Option<String> {
         None
     }
 
     /// If `value` is a membership change, returns it in the text form of `Change` from `paxos-members`. A checker
     /// derives each slot's voters from the chosen changes instead of trusting what the processes believe.
-    fn change_of_members(&self, _value: &Self::Decree) -> Option<String> {
+    fn membership_change(&self, _value: &Self::Decree) -> Option<String> {
         None
     }
 
@@ -212,7 +212,7 @@ pub trait Observed: Process {
     /// Return `false` for a timer that can only cause what another timer also causes, since a search without it is
     /// smaller and finds the same bugs. Also return `false` for a lease timer, because a search has no clock. Scripts
     /// and simulations with a clock let every timer fire.
-    fn is_searched(timer: Self::Timer) -> bool {
+    fn may_fire_in_search(timer: Self::Timer) -> bool {
         let _ = timer;
         true
     }
@@ -286,20 +286,20 @@ impl<W: Wrapper> Observed for W {
         W::Inner::read(request)
     }
 
-    fn unasked() -> Vec<Self::Decree> {
-        W::Inner::unasked()
+    fn implicit_values() -> Vec<Self::Decree> {
+        W::Inner::implicit_values()
     }
 
-    fn first_members(&self) -> Option<String> {
-        self.inner().first_members()
+    fn initial_members(&self) -> Option<String> {
+        self.inner().initial_members()
     }
 
-    fn change_of_members(&self, value: &Self::Decree) -> Option<String> {
-        self.inner().change_of_members(value)
+    fn membership_change(&self, value: &Self::Decree) -> Option<String> {
+        self.inner().membership_change(value)
     }
 
-    fn is_searched(timer: Self::Timer) -> bool {
-        W::Inner::is_searched(timer)
+    fn may_fire_in_search(timer: Self::Timer) -> bool {
+        W::Inner::may_fire_in_search(timer)
     }
 
     fn memory(&self) -> Memory<Self::Decree> {

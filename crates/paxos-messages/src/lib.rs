@@ -21,7 +21,7 @@
 //! with round 1 that belongs to node 2.
 //!
 //! Besides the data types and small containers for them, this crate holds the policies that several protocols share:
-//! loss detection ([`multi::Outstanding`]), retry backoff ([`multi::Patience`]) and snapshot retention
+//! loss detection ([`multi::Outstanding`]), retry backoff ([`multi::RetryBackoff`]) and snapshot retention
 //! ([`multi::Snapshots`]). It also defines [`Tuning`], which includes the options of Raft, EPaxos and the key-value
 //! store. The rules of Paxos are implemented in `paxos-proposer`, `paxos-acceptor` and `paxos-learner`, and the binary
 //! encoding in `paxos-codec`.

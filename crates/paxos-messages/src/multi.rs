@@ -20,12 +20,12 @@
 mod display;
 mod heartbeat;
 mod hello;
-mod incoming;
 mod observed;
 mod outstanding;
-mod patience;
 mod proposals;
 mod refusal;
+mod retry_backoff;
+mod snapshot_parts;
 mod snapshots;
 
 use alloc::string::String;
@@ -35,11 +35,11 @@ use paxos_process::{BulkId, NodeId};
 pub use self::{
     heartbeat::Heartbeat,
     hello::Hello,
-    incoming::{Incoming, PART, PARTS, SnapshotPart},
     outstanding::Outstanding,
-    patience::Patience,
     proposals::Proposals,
     refusal::Refusal,
+    retry_backoff::RetryBackoff,
+    snapshot_parts::{MAX_PART_BYTES, PARTS_PER_FETCH, SnapshotAssembler, SnapshotPart},
     snapshots::{Snapshots, next_parts},
 };
 use crate::{Ballot, Bytes, Phase, Slot, Vote};
@@ -176,12 +176,14 @@ pub enum Message<V> {
     Recall {
         /// The node's incarnation, a number that identifies its current start. It keeps replies meant for an earlier
         /// incarnation from being counted.
-        life: u64,
+        #[cfg_attr(feature = "serde", serde(rename = "life"))] // the name in recorded runs
+        incarnation: u64,
     },
     /// The reply to a `Recall`. A node that is itself recovering doesn't reply.
     Remind {
         /// The incarnation, copied from the `Recall`.
-        life: u64,
+        #[cfg_attr(feature = "serde", serde(rename = "life"))] // the name in recorded runs
+        incarnation: u64,
         /// The highest ballot that this node has promised or opened.
         highest: Option<Ballot>,
     },

@@ -15,6 +15,7 @@ use crate::{Slot, Slots};
 /// Values for consecutive slots can be added as a list. All copies of that list then share the same memory, for example
 /// in a message, a record and the logs of several roles.
 #[derive(Clone, Debug)]
+#[doc(hidden)]
 pub struct SharedSlots<T> {
     chunks: Slots<Chunk<T>>,
 }
@@ -156,8 +157,8 @@ impl<T> SharedSlots<T> {
     }
 
     /// The values in this range of slots, as lists for consecutive slots, each paired with its first slot.
-    pub fn lists(&self, slots: Range<Slot>) -> impl Iterator<Item = (Slot, &[T])> {
-        let chunks = self.chunks.from_at_or_before(slots.start).take_while(move |(first, _)| *first < slots.end);
+    pub fn runs(&self, slots: Range<Slot>) -> impl Iterator<Item = (Slot, &[T])> {
+        let chunks = self.chunks.iter_from_at_or_before(slots.start).take_while(move |(first, _)| *first < slots.end);
         chunks.map(move |(first, chunk)| {
             let values = chunk.values();
             let indices = index_range(&slots, first, values.len());
@@ -166,13 +167,13 @@ impl<T> SharedSlots<T> {
     }
 
     /// All values from `slot` on, in slot order.
-    pub fn from(&self, slot: Slot) -> impl Iterator<Item = (Slot, &T)> {
-        self.lists(slot..Slot::END).flat_map(|(first, values)| first.and_later().zip(values))
+    pub fn iter_from(&self, slot: Slot) -> impl Iterator<Item = (Slot, &T)> {
+        self.runs(slot..Slot::END).flat_map(|(first, values)| first.onwards().zip(values))
     }
 
     /// All values, in slot order.
     pub fn iter(&self) -> impl Iterator<Item = (Slot, &T)> {
-        self.from(Slot(0))
+        self.iter_from(Slot(0))
     }
 }
 
@@ -261,7 +262,7 @@ mod tests {
             assert_eq!(slots.end().0, model.last_key_value().map_or(0, |(slot, _)| slot + 1));
             for slot in 0..8 {
                 assert_eq!(slots.get(Slot(slot)), model.get(&slot));
-                let values = || slots.lists(Slot(slot)..Slot(5)).flat_map(|(_, values)| values);
+                let values = || slots.runs(Slot(slot)..Slot(5)).flat_map(|(_, values)| values);
                 assert!(values().eq(model.range(slot..5.max(slot)).map(|(_, value)| value)));
             }
 

@@ -13,6 +13,7 @@ use crate::Slot;
 /// regardless of their slot numbers.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
+#[doc(hidden)]
 pub struct Slots<T>(VecDeque<(Slot, T)>);
 
 impl<T> Slots<T> {
@@ -107,7 +108,7 @@ impl<T> Slots<T> {
     }
 
     /// All entries from `slot` on.
-    pub fn from(&self, slot: Slot) -> impl Iterator<Item = (Slot, &T)> {
+    pub fn iter_from(&self, slot: Slot) -> impl Iterator<Item = (Slot, &T)> {
         self.0.range(self.lower_bound(slot)..).map(|(slot, value)| (*slot, value))
     }
 
@@ -119,7 +120,7 @@ impl<T> Slots<T> {
 
     /// All entries starting with the one for `slot` or, if there is none, with the closest entry before it. If there is
     /// no earlier entry either, returns all entries.
-    pub fn from_at_or_before(&self, slot: Slot) -> impl Iterator<Item = (Slot, &T)> {
+    pub(crate) fn iter_from_at_or_before(&self, slot: Slot) -> impl Iterator<Item = (Slot, &T)> {
         let index = self.index_at_or_before(slot).unwrap_or(0);
         self.0.range(index..).map(|(slot, value)| (*slot, value))
     }
@@ -224,7 +225,7 @@ mod tests {
 
             for slot in slot_numbers.map(Slot) {
                 assert_eq!(slots.get(slot), model.get(&slot));
-                assert!(slots.from(slot).map(|(slot, _)| slot).eq(model.range(slot..).map(|(slot, _)| *slot)));
+                assert!(slots.iter_from(slot).map(|(slot, _)| slot).eq(model.range(slot..).map(|(slot, _)| *slot)));
 
                 let end = Slot(3).max(slot);
                 let slots_in_range = slots.range_mut(slot..end).map(|(slot, _)| slot);

@@ -38,7 +38,7 @@ impl<V: Value> Replica<V> {
         if self.may_vote_for(proposals.iter().map(|(_, value)| value), out) {
             let ballot = proposals.ballot();
             let has_voted = self.acceptor.accept_all(from, proposals, out);
-            self.after_vote(from, ballot, has_voted, chosen, out, |learner| learner.proposals(proposals, has_voted));
+            self.after_vote(from, ballot, has_voted, chosen, out, |learner| learner.on_proposals(proposals, has_voted));
         }
     }
 
@@ -47,6 +47,6 @@ impl<V: Value> Replica<V> {
     pub(crate) fn on_accepted_all(&mut self, from: NodeId, ballot: Ballot, slots: Range<Slot>, out: &mut Effects<V>) {
         self.notify_vote_received(from, ballot, slots.start);
         let countable_slots = slots.start..slots.end.min(self.first_uncounted_slot());
-        self.learn(out, |learner, out| learner.votes(from, countable_slots, ballot, out));
+        self.learn(out, |learner, out| learner.on_votes(from, countable_slots, ballot, out));
     }
 }

@@ -25,9 +25,9 @@ impl<V: Value> Replica<V> {
     /// failing that, one that elected it. Successive calls rotate through these nodes, because any of them may have
     /// stopped.
     pub(crate) fn next_fetch_target(&mut self) -> NodeSet {
-        let nodes_ahead = self.progress.ahead(self.learner.learned());
+        let nodes_ahead = self.progress.nodes_ahead(self.learner.learned());
         let candidates = if nodes_ahead.is_empty() { self.proposer.promised_by() } else { nodes_ahead };
-        self.progress.next_of(candidates.without(self.id))
+        self.progress.next_round_robin(candidates.without(self.id))
     }
 
     /// Replies to a `Fetch` with one page (a reply of limited size), either of the values from `first_slot` on or of a
@@ -39,7 +39,7 @@ impl<V: Value> Replica<V> {
         partial: Option<(Slot, u64)>,
         out: &mut Effects<V>,
     ) {
-        if self.may_send_page(from, first_slot, partial) {
+        if self.try_reserve_page(from, first_slot, partial) {
             self.learner.answer_fetch(from, first_slot, partial, |upto| self.members.encode_for_snapshot(upto), out);
         }
     }

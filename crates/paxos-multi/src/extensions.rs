@@ -15,10 +15,10 @@ use paxos_process::{NodeId, Value};
 use crate::{Replica, replica::membership::Transition};
 
 impl<V: Value> Replica<V> {
-    /// Whether this node may open a ballot now. `leases_allow_election` comes last because, if it returns false, it
+    /// Whether this node may open a ballot now. `try_campaign_under_leases` comes last because, if it returns false, it
     /// also schedules an election for later.
-    pub(crate) fn may_campaign(&mut self) -> bool {
-        !self.is_recovering() && self.is_eligible_to_lead() && self.leases_allow_election()
+    pub(crate) fn try_campaign(&mut self) -> bool {
+        !self.is_recovering() && self.is_eligible_to_lead() && self.try_campaign_under_leases()
     }
 
     /// Called when this node has voted for a proposal, which shows that `proposer` is alive.
@@ -29,7 +29,7 @@ impl<V: Value> Replica<V> {
         // On a slow link, a new leader's first heartbeat waits behind all the values that it re-proposes, so restart
         // the election timer to give it time.
         if self.detects_loss() && proposer != self.id && self.detector.leader() != Some(proposer) {
-            self.detector.election_goes_on(out);
+            self.detector.restart_election_timer(out);
         }
     }
 
@@ -38,7 +38,7 @@ impl<V: Value> Replica<V> {
     pub(crate) fn notify_vote_received(&mut self, from: NodeId, ballot: Ballot, first_slot: Slot) {
         // On a slow link, heartbeat replies are held up behind proposals, but votes also show that the node is alive.
         if from != self.id && self.proposer.leads() == Some(ballot) {
-            self.detector.alive(from);
+            self.detector.on_heartbeat_reply(from);
         }
 
         self.select_quorum(from, first_slot, ballot);

@@ -35,7 +35,7 @@ impl<V: Value> Replica<V> {
     /// Replies to a probe with `Willing` if this node has no working leader either. A leader doesn't reply, nor does a
     /// node that is still receiving heartbeats, is recovering from a lost disk or, with leases, has only just started.
     pub(crate) fn on_probe(&self, from: NodeId, round: u64, out: &mut Effects<V>) {
-        if !self.is_recovering() && self.detector.is_willing() {
+        if !self.is_recovering() && self.detector.grants_pre_vote() {
             out.send(NodeSet::only(from), Message::Willing { round, promised: self.acceptor.promised() });
         }
     }
@@ -105,7 +105,7 @@ impl<V: Value> Replica<V> {
         let round = self.reads.round();
         let chosen = self.learner.learned();
         let learned_by_all = self.progress.learned_by_all(recipients, chosen);
-        self.learner.learned_by_all(learned_by_all);
+        self.learner.note_learned_by_all(learned_by_all);
 
         if !recipients.is_empty() {
             out.send(recipients, Message::Heartbeat { ballot, round, chosen, everywhere: learned_by_all });
@@ -149,7 +149,7 @@ impl<V: Value> Replica<V> {
             self.step_down(out);
         }
 
-        let is_new_leader = self.detector.heard(from, out);
+        let is_new_leader = self.detector.on_leader_message(from, out);
         if is_new_leader {
             self.handover.on_new_leader(from);
             out.emit(Output::Follows { leader: Some(from) });
@@ -191,9 +191,9 @@ impl<V: Value> Replica<V> {
         }
 
         if self.proposer.leads() == Some(ballot) {
-            self.detector.alive(from);
+            self.detector.on_heartbeat_reply(from);
             self.record_receipt(from, round);
-            self.progress.learned(from, peer_learned);
+            self.progress.record(from, peer_learned);
 
             // A node doesn't vote in slots that it has already learned, so a lagging leader must fetch those values.
             // Otherwise it would wait for votes forever.
@@ -205,7 +205,7 @@ impl<V: Value> Replica<V> {
             // The reply may also complete a read, a membership change or a leadership transfer.
             self.confirm_reads(from, round, out);
             self.complete_change(out);
-            let is_successor_ready = self.handover.answer(from, peer_learned, self.learner.learned());
+            let is_successor_ready = self.handover.on_reply(from, peer_learned, self.learner.learned());
             if is_successor_ready {
                 self.transfer_leadership(from, out);
             }
@@ -221,9 +221,9 @@ impl<V: Value> Replica<V> {
         self.handover.on_election_timeout(self.learner.learned());
 
         // A new leader is stalled if it can't serve yet and has learned nothing since the previous timeout.
-        let is_stalled = !self.serves && !self.progress.has_progressed(self.learner.progress());
+        let is_stalled = !self.serves && !self.progress.check_progress(self.learner.progress());
         let is_missing_values = is_stalled && !self.is_only_awaiting_votes();
-        if !self.detector.has_quorum(out) || is_missing_values {
+        if !self.detector.check_quorum(out) || is_missing_values {
             self.step_down(out);
         }
     }
@@ -242,20 +242,21 @@ impl<V: Value> Replica<V> {
             self.detector.deposed(out);
             self.handover.cancel();
             self.serves = false;
-            self.reads.give_up(None, out);
+            self.reads.fail_all(None, out);
             out.emit(Output::Follows { leader: None });
         }
     }
 
-    /// Handles the application's request to transfer leadership to `target`. With [`Handover`](paxos_leader::Handover)
-    /// enabled, the leader first waits for `target` to reply to its heartbeats. Otherwise it decides immediately.
+    /// Handles the application's request to transfer leadership to `target`. With
+    /// [`LeadershipTransfer`](paxos_leader::LeadershipTransfer) enabled, the leader first waits for `target` to reply
+    /// to its heartbeats. Otherwise it decides immediately.
     pub(crate) fn on_transfer(&mut self, target: NodeId, out: &mut Effects<V>) {
-        if !self.handover.is_on() {
+        if !self.handover.is_pending() {
             if self.is_nearly_caught_up(target) {
                 self.transfer_leadership(target, out);
             }
         } else if self.may_transfer_to(target)
-            && self.handover.request(target, self.progress.of(target), self.learner.learned())
+            && self.handover.request(target, self.progress.learned_by(target), self.learner.learned())
         {
             // The target's reply shows whether it has caught up: see `on_alive`.
             self.send_heartbeat(self.others(), out);

@@ -40,7 +40,7 @@
 //! | `replica/basics.rs` | the node's constructors and accessors |
 //! | `phases.rs` | the protocol from the paper: elect, propose, decide, learn |
 //! | `leadership.rs` | probes, heartbeats, stepping down and leadership transfer, using `paxos-leader`'s failure detector |
-//! | `catch_up.rs`, `progress.rs` | fetching missed values and snapshots, and tracking who has them: [`ProgressTracker`] |
+//! | `catch_up.rs`, `progress.rs` | fetching missed values and snapshots, and tracking who has them |
 //! | `restart.rs` | replaying records and writing checkpoints |
 //! | `extensions.rs` | the hooks that connect the core protocol to the extensions below |
 //! | `tuning.rs` | which extensions a real node enables: [`Tuning`] |

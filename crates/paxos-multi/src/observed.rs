@@ -58,7 +58,7 @@ impl<V: Value> Observed for Replica<V> {
     }
 
     /// A leader fills holes with no-ops, so they can be chosen although no application has proposed them.
-    fn unasked() -> Vec<Entry<V>> {
+    fn implicit_values() -> Vec<Entry<V>> {
         vec![Entry::Noop]
     }
 
@@ -77,15 +77,15 @@ impl<V: Value> Observed for Replica<V> {
         }
     }
 
-    fn first_members(&self) -> Option<String> {
+    fn initial_members(&self) -> Option<String> {
         self.members.describe_initial()
     }
 
-    fn change_of_members(&self, value: &Entry<V>) -> Option<String> {
+    fn membership_change(&self, value: &Entry<V>) -> Option<String> {
         self.members.describe_change(value)
     }
 
-    fn is_searched(timer: Timer) -> bool {
+    fn may_fire_in_search(timer: Timer) -> bool {
         // The model checker's searches can skip `Suspicion`: without leases, it only makes a follower reply to a
         // `Probe`, and `Election` has the same effect. They also omit `Lease`, and leases altogether, because leases
         // depend on clocks and a search doesn't model time.

@@ -42,7 +42,7 @@ impl<V: Value> Replica<V> {
 
     /// Tries to make this node the leader.
     pub(crate) fn campaign(&mut self, out: &mut Effects<V>) {
-        if self.proposer.leads().is_none() && self.may_campaign() {
+        if self.proposer.leads().is_none() && self.try_campaign() {
             self.open_ballot(self.acceptor.promised(), NodeSet::EMPTY, out);
         }
     }
@@ -54,7 +54,7 @@ impl<V: Value> Replica<V> {
         self.progress = ProgressTracker::new();
         self.long_election.reset();
         self.proposer.heard_of(above);
-        self.proposer.open(required, out);
+        self.proposer.start_election(required, out);
     }
 
     /// Phase 1b (§2.2). The acceptor replies `Refused` if it has promised a higher ballot. Otherwise it records its
@@ -70,7 +70,7 @@ impl<V: Value> Replica<V> {
         self.step_down_if_preempted(out);
 
         if is_next_page_request {
-            self.detector.election_goes_on(out);
+            self.detector.restart_election_timer(out);
         }
     }
 
@@ -80,7 +80,7 @@ impl<V: Value> Replica<V> {
     pub(crate) fn on_promise(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
         let Message::Promise { ballot, from: page_start, until, chosen, .. } = message else { return };
         if self.proposer.opened() == Some(ballot) {
-            self.progress.learned(from, chosen);
+            self.progress.record(from, chosen);
         }
 
         let was_leader = self.proposer.leads().is_some();
@@ -158,7 +158,9 @@ impl<V: Value> Replica<V> {
     ) {
         if self.may_vote_for([&value], out) {
             let voted = self.acceptor.accept(from, slot, ballot, &value, out);
-            self.after_vote(from, ballot, voted, chosen, out, |learner| learner.proposal(slot, ballot, value, voted));
+            self.after_vote(from, ballot, voted, chosen, out, |learner| {
+                learner.on_proposal(slot, ballot, value, voted);
+            });
         }
     }
 
@@ -194,7 +196,7 @@ impl<V: Value> Replica<V> {
     pub(crate) fn on_accepted(&mut self, from: NodeId, ballot: Ballot, slot: Slot, out: &mut Effects<V>) {
         if self.may_count(slot) {
             self.notify_vote_received(from, ballot, slot);
-            self.learn(out, |learner, out| learner.vote(from, slot, ballot, out));
+            self.learn(out, |learner, out| learner.on_vote(from, slot, ballot, out));
         }
     }
 }
@@ -238,7 +240,7 @@ impl<V: Value> Replica<V> {
     fn serve_if_ready(&mut self, out: &mut Effects<V>) {
         if !self.serves
             && let Some(ballot) = self.proposer.leads()
-            && self.proposer.serves_from().is_some_and(|slot| slot <= self.learner.learned())
+            && self.proposer.first_free_slot().is_some_and(|slot| slot <= self.learner.learned())
             && self.proposer.may_propose()
         {
             self.serves = true;

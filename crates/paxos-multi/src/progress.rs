@@ -9,6 +9,7 @@ use paxos_process::{NodeId, NodeSet};
 /// What a leader knows about the other nodes' logs, based on their messages since its election began.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
+#[doc(hidden)]
 pub struct ProgressTracker {
     /// The first unlearned slot that each node has reported.
     learned: BTreeMap<NodeId, Slot>,
@@ -27,7 +28,7 @@ impl ProgressTracker {
     }
 
     /// Records that `node` has learned all slots below `slot`. A late report with a lower slot has no effect.
-    pub fn learned(&mut self, node: NodeId, slot: Slot) {
+    pub fn record(&mut self, node: NodeId, slot: Slot) {
         let highest_reported = self.learned.entry(node).or_insert(slot);
         *highest_reported = slot.max(*highest_reported);
     }
@@ -35,20 +36,20 @@ impl ProgressTracker {
     /// The first slot that `node` has not learned, as far as this leader knows. Returns slot 0 if it hasn't reported
     /// yet.
     #[must_use]
-    pub fn of(&self, node: NodeId) -> Slot {
+    pub fn learned_by(&self, node: NodeId) -> Slot {
         self.learned.get(&node).copied().unwrap_or(Slot(0))
     }
 
     /// The slot below which this node and all of `others` have learned everything, as far as this leader knows.
     /// `own_learned` is this node's first unlearned slot.
     #[must_use]
-    pub fn learned_by_all(&self, others: NodeSet, own_learned: Slot) -> Slot {
-        others.iter().map(|node| self.of(node)).fold(own_learned, Slot::min)
+    pub(crate) fn learned_by_all(&self, others: NodeSet, own_learned: Slot) -> Slot {
+        others.iter().map(|node| self.learned_by(node)).fold(own_learned, Slot::min)
     }
 
     /// The nodes that have learned more than this node. `own_learned` is this node's first unlearned slot.
     #[must_use]
-    pub fn ahead(&self, own_learned: Slot) -> NodeSet {
+    pub fn nodes_ahead(&self, own_learned: Slot) -> NodeSet {
         self.learned.iter().filter(|(_, learned)| **learned > own_learned).map(|(node, _)| *node).collect()
     }
 
@@ -59,14 +60,14 @@ impl ProgressTracker {
     /// Such a leader is waiting for values that other nodes reported as chosen. Those nodes may have stopped since
     /// then, or they may have restarted and forgotten which of their latest votes were for chosen values. Stepping down
     /// lets another leader get the same values chosen again.
-    pub fn has_progressed(&mut self, progress: (Slot, u64)) -> bool {
+    pub fn check_progress(&mut self, progress: (Slot, u64)) -> bool {
         let previous_progress = self.progress.replace(progress);
         previous_progress != Some(progress)
     }
 
     /// Selects one of `nodes` in round-robin order of ID, starting after the node that was asked last. The result
     /// contains only that node, or is empty if `nodes` is.
-    pub fn next_of(&mut self, nodes: NodeSet) -> NodeSet {
+    pub fn next_round_robin(&mut self, nodes: NodeSet) -> NodeSet {
         let next = nodes.iter().find(|node| Some(*node) > self.asked);
         self.asked = next.or_else(|| nodes.iter().next());
         self.asked.map_or(NodeSet::EMPTY, NodeSet::only)

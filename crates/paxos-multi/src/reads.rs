@@ -23,7 +23,7 @@ impl<V: Value> Replica<V> {
 
     /// Whether this replica's [reads overlap](Self::with_overlapping_reads).
     #[must_use]
-    pub const fn has_overlapping_reads(&self) -> bool {
+    pub(crate) const fn has_overlapping_reads(&self) -> bool {
         self.reads.are_overlapping()
     }
 
@@ -35,7 +35,7 @@ impl<V: Value> Replica<V> {
         } else if self.reads.has_lease() {
             out.emit(Output::Readable(read_id));
         } else {
-            let starts_round = self.reads.ask(read_id);
+            let starts_round = self.reads.enqueue(read_id);
             if starts_round {
                 self.confirm_leadership(out);
             }

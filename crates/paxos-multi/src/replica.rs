@@ -16,7 +16,7 @@ pub(crate) mod transfer_lag;
 use alloc::vec::Vec;
 
 use paxos_acceptor::multi::Acceptor;
-use paxos_leader::{Detector, Handover, Reads, step_together};
+use paxos_leader::{Detector, LeadershipTransfer, Reads, step_batched};
 use paxos_learner::multi::Learner;
 use paxos_members::IdentityCheck;
 use paxos_messages::{
@@ -84,7 +84,7 @@ pub struct Replica<V> {
     pub(crate) lag_check: transfer_lag::LagCheck,
     /// The pending leadership transfers, each waiting for its target to catch up.
     #[cfg_attr(feature = "serde", serde(skip))]
-    pub(crate) handover: Handover,
+    pub(crate) handover: LeadershipTransfer,
     /// This candidate's progress in collecting promises that span several messages.
     #[cfg_attr(feature = "serde", serde(skip))]
     pub(crate) long_election: long_election::LongElection,
@@ -114,7 +114,7 @@ impl<V: Value> Replica<V> {
             unanswered: leases::DeferredPrepare::NONE,
             in_flight: retransmission::InFlight::NONE,
             // `tuned` enables these two extensions.
-            handover: Handover::new(false),
+            handover: LeadershipTransfer::new(false),
             long_election: long_election::LongElection::new(false),
         }
     }
@@ -144,8 +144,8 @@ impl<V: Value> Replica<V> {
             Message::AcceptAll { proposals, chosen } => self.on_accept_all(from, &proposals, chosen, out),
             Message::AcceptedAll { ballot, from: slot, until } => self.on_accepted_all(from, ballot, slot..until, out),
             // `replica/recovery.rs`
-            Message::Recall { life: incarnation } => self.on_recall(from, incarnation, out),
-            Message::Remind { life: incarnation, highest } => self.on_remind(from, incarnation, highest, out),
+            Message::Recall { incarnation } => self.on_recall(from, incarnation, out),
+            Message::Remind { incarnation, highest } => self.on_remind(from, incarnation, highest, out),
             // `identity.rs`
             Message::Hello(hello) => self.on_hello(from, &hello, out),
         }
@@ -214,7 +214,7 @@ impl<V: Value> Process for Replica<V> {
 
     /// The leader proposes consecutive commands in a single message: see [`Message::AcceptAll`].
     fn step_all(&mut self, events: impl IntoIterator<Item = Event<V>>, out: &mut Effects<V>) {
-        step_together(self, events, out, Self::propose_all);
+        step_batched(self, events, out, Self::propose_all);
     }
 
     fn replay(&mut self, record: Record<V>) {
@@ -251,14 +251,14 @@ impl<V: Value> Process for Replica<V> {
     }
 
     fn is_quorum(&self, nodes: NodeSet) -> bool {
-        !self.is_recovering() && self.detector.is_enough(nodes) // recovery needs all nodes
+        !self.is_recovering() && self.detector.is_quorum(nodes) // recovery needs all nodes
     }
 
     /// What `node` is known to have stored: this node's own ballots, promises and votes, or what they prove about
     /// another node.
     fn past(&self, node: NodeId) -> Past {
         let opened = self.proposer.opened().map_or(Past::NONE, Ballot::as_opened);
-        if node == self.id { self.acceptor.own_past().merge(opened) } else { self.acceptor.past_of(node) }
+        if node == self.id { self.acceptor.own_summary().merge(opened) } else { self.acceptor.summary_of(node) }
     }
 
     fn past_in(message: &Message<V>) -> Past {

@@ -1,7 +1,7 @@
 //! Applies a [`Tuning`], the set of optional optimisations, to a replica and reads it back. Each option belongs to one
 //! of the replica's extensions, and `Tuning` documents what it does.
 
-use paxos_leader::Handover;
+use paxos_leader::LeadershipTransfer;
 use paxos_messages::{Tunable, Tuning};
 use paxos_process::Value;
 
@@ -15,7 +15,7 @@ impl<V: Value> Tunable for Replica<V> {
     /// ignored.
     fn tuned(mut self, tuning: Tuning) -> Self {
         self.lag_check = if tuning.measured { LagCheck::ByDriver } else { LagCheck::ByReplica };
-        self.handover = Handover::new(tuning.catch_up_first).backing_off(tuning.backs_off);
+        self.handover = LeadershipTransfer::new(tuning.catch_up_first).with_backoff(tuning.backs_off);
         self.long_election = LongElection::new(tuning.asks_again);
 
         self.with_receipts(tuning.receipts)
@@ -33,7 +33,7 @@ impl<V: Value> Replica<V> {
         tuning.receipts = self.has_receipts();
         tuning.short_waits = self.has_overlapping_reads();
         tuning.measured = self.lag_check == LagCheck::ByDriver;
-        tuning.catch_up_first = self.handover.is_on();
+        tuning.catch_up_first = self.handover.is_pending();
         tuning.backs_off = self.handover.backs_off();
         tuning.asks_again = self.long_election.is_enabled();
         tuning.detects_loss = self.detects_loss();

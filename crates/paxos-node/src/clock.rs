@@ -14,7 +14,7 @@ use std::{
 };
 
 use chacha20::{ChaCha8Rng, rand_core::SeedableRng};
-use paxos_process::{Awaited, NodeId, Pace, Process, Silence, TimerOp, Value};
+use paxos_process::{AdaptiveTimeouts, Awaited, MessageGaps, NodeId, Process, TimerOp, Value};
 use rand::RngExt;
 
 use crate::pacing::Pacing;
@@ -29,7 +29,7 @@ pub struct Clock<T> {
     rng: ChaCha8Rng,
     deadlines: BTreeMap<T, Instant>,
     /// Tracks the gaps between peers' messages, in order to extend the timers that wait for slow peers.
-    silence_tracker: Silence,
+    silence_tracker: MessageGaps,
     /// The instant that the times passed to `silence_tracker` are measured from. It is set on first use.
     epoch: Option<Instant>,
     /// Extends timers to suit the measured network and disk latency. If it is `None`, latency is ignored.
@@ -45,7 +45,7 @@ impl<T: Value + Copy> Clock<T> {
             durations,
             rng,
             deadlines: BTreeMap::new(),
-            silence_tracker: Silence::default(),
+            silence_tracker: MessageGaps::default(),
             epoch: None,
             pacing: None,
         }
@@ -75,7 +75,7 @@ impl<T: Value + Copy> Clock<T> {
         }
     }
 
-    /// Like [`apply`](Self::apply), but also extends the timer according to the rules in [`Pace`].
+    /// Like [`apply`](Self::apply), but also extends the timer according to the rules in [`AdaptiveTimeouts`].
     pub(crate) fn apply_with_pacing(&mut self, operation: TimerOp<T>, process: &impl Process<Timer = T>, now: Instant) {
         let TimerOp::Set(timer) = operation else { return self.apply(operation, |_| None, now) };
 
@@ -84,7 +84,7 @@ impl<T: Value + Copy> Clock<T> {
         // `wait` is what must happen before the timer fires. It is `None` for timers that must not fire late.
         if let Some((pacing, wait)) = self.pacing.as_mut().zip(process.wait(timer)) {
             let paced_range = pacing.timer_range(wait, &|nodes| process.is_quorum(nodes), configured_range, now);
-            range = Pace::longer(range, paced_range);
+            range = AdaptiveTimeouts::longer(range, paced_range);
         }
 
         self.deadlines.insert(timer, now + self.rng.random_range(range));
@@ -108,29 +108,30 @@ impl<T: Value + Copy> Clock<T> {
     ) -> RangeInclusive<Duration> {
         let Some(awaited) = awaited else { return configured_range };
         let elapsed = now - *self.epoch.get_or_insert(now);
-        self.silence_tracker.length(awaited, elapsed, configured_range)
+        self.silence_tracker.start_timer(awaited, elapsed, configured_range)
     }
 
     /// Records that a message has arrived from another node. The gaps between such messages determine how much to
     /// extend the timers that wait for [`Awaited::Others`]. Has no effect unless such a timer is running.
-    pub fn hear(&mut self, awaited_senders: impl Fn(T) -> Option<Awaited>, now: Instant) {
+    pub fn on_message(&mut self, awaited_senders: impl Fn(T) -> Option<Awaited>, now: Instant) {
         if let Some(timer) = self.deadlines.keys().find(|timer| awaited_senders(**timer) == Some(Awaited::Others)) {
             let elapsed = now - *self.epoch.get_or_insert(now);
-            self.silence_tracker.hear(Awaited::Others, elapsed, &(self.durations)(*timer));
+            self.silence_tracker.on_message(Awaited::Others, elapsed, &(self.durations)(*timer));
         }
     }
 
     /// Forgets the measured gaps between peers' messages, so that they no longer extend any timer.
     pub(crate) fn forget_silences(&mut self) {
-        self.silence_tracker = Silence::default();
+        self.silence_tracker = MessageGaps::default();
     }
 
     /// Shortens the timers that are waiting for `node`, so that they fire soon. Call this when that node's connection
     /// has closed, because it has then probably crashed. No deadline moves later.
-    pub fn hurry(&mut self, node: NodeId, awaited_senders: impl Fn(T) -> Option<Awaited>, now: Instant) {
+    pub fn on_disconnect(&mut self, node: NodeId, awaited_senders: impl Fn(T) -> Option<Awaited>, now: Instant) {
         for (timer, deadline) in &mut self.deadlines {
             if awaited_senders(*timer) == Some(Awaited::Node(node)) {
-                let shortened_duration = self.rng.random_range(Silence::hurried(&(self.durations)(*timer)));
+                let shortened_duration =
+                    self.rng.random_range(MessageGaps::after_disconnect(&(self.durations)(*timer)));
                 *deadline = (now + shortened_duration).min(*deadline);
             }
         }
@@ -208,11 +209,11 @@ mod tests {
 
         // Timer `a` was restarted after 9 ms of silence from n1, so it now runs for three times as long as that gap
         // (27 ms). Losing the connection to n2 changes nothing.
-        clock.hurry(NodeId(2), awaited_senders, start + 10 * MS);
+        clock.on_disconnect(NodeId(2), awaited_senders, start + 10 * MS);
         assert_eq!(clock.deadlines, [('a', start + 36 * MS), ('b', start + 29 * MS)].into());
 
         // Losing the connection to n1 makes timer `a` expire immediately.
-        clock.hurry(NodeId(1), awaited_senders, start + 10 * MS);
+        clock.on_disconnect(NodeId(1), awaited_senders, start + 10 * MS);
         assert_eq!(clock.deadlines, [('a', start + 10 * MS), ('b', start + 29 * MS)].into());
     }
 
@@ -224,7 +225,7 @@ mod tests {
 
         clock.apply(TimerOp::Set('a'), awaited_senders, start);
         for elapsed_ms in [1, 9] {
-            clock.hear(awaited_senders, start + elapsed_ms * MS);
+            clock.on_message(awaited_senders, start + elapsed_ms * MS);
         }
         clock.apply(TimerOp::Set('a'), awaited_senders, start + 10 * MS);
 

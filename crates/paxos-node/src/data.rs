@@ -38,7 +38,8 @@ use crate::{
 /// # use paxos_process::NodeId;
 /// # use paxos_quorums::Quorums;
 /// # fn run(
-/// #     id: NodeId, quorums: Quorums, identity: Identity, config: impl Fn() -> Config<Replica<String>, Matching<Replica<String>>>,
+/// #     id: NodeId, quorums: Quorums, identity: Identity, config: impl Fn() -> Config<Replica<String>,
+/// Matching<Replica<String>>>,
 /// # ) -> Result<(), Box<dyn std::error::Error>> {
 /// let is_first_start = std::env::args().any(|argument| argument == "--new-cluster");
 /// let mut beginning = if is_first_start { Beginning::NewCluster } else { Beginning::Member };
@@ -130,7 +131,7 @@ impl<R: Serialize + DeserializeOwned> NodeData<R> {
                     records.clear();
                 }
                 Change::RemoveMarker => remove_durably(&directory, FOUNDING_MARKER_FILE).map_err(write_error)?,
-                Change::WriteMarker => found(&directory).map_err(write_error)?,
+                Change::WriteMarker => create_founding_marker(&directory).map_err(write_error)?,
             }
         }
 
@@ -162,9 +163,9 @@ impl<R: Serialize + DeserializeOwned> NodeData<R> {
         self.origin == Origin::Lost
     }
 
-    /// Starts a node from this data with [`Node::start_among`]. Also returns the [`KnownNodes`], which you can query
-    /// after the node has stopped to find out whether it has lost its data. They are `None` if their file cannot be
-    /// read or written (see [`known_nodes`]).
+    /// Starts a node from this data with [`Node::start_with_peers`]. Also returns the [`KnownNodes`], which you can
+    /// query after the node has stopped to find out whether it has lost its data. They are `None` if their file cannot
+    /// be read or written (see [`known_nodes`]).
     ///
     /// # Errors
     ///
@@ -185,7 +186,7 @@ impl<R: Serialize + DeserializeOwned> NodeData<R> {
     {
         let known_ids = known_nodes(&self.directory, self.node, self.origin)?;
         let peers = peers.known(known_ids.clone());
-        let node = Node::start_among(peers, config, process, self.records, self.store, observer)?;
+        let node = Node::start_with_peers(peers, config, process, self.records, self.store, observer)?;
         Ok((node, known_ids))
     }
 }
@@ -219,7 +220,7 @@ pub fn expect_data(directory: impl AsRef<Path>, node: NodeId) -> Result<(), Stri
 /// # Errors
 ///
 /// If the marker file cannot be written.
-pub fn found(directory: impl AsRef<Path>) -> io::Result<()> {
+pub fn create_founding_marker(directory: impl AsRef<Path>) -> io::Result<()> {
     let directory = directory.as_ref();
     create_directory(directory)?;
     private_file().write(true).create(true).truncate(true).open(directory.join(FOUNDING_MARKER_FILE))?.sync_all()?;

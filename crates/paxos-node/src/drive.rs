@@ -134,7 +134,7 @@ impl<'a, P: Process, N: Outbox<P::Message>, A: Answers<P>, O: Observer<P>> Drive
         // restarts from an old copy of its data can be detected.
         let revealed_past = messages.iter().map(|outgoing| P::past_in(&outgoing.message)).reduce(Past::merge);
         if let Some(past) = revealed_past {
-            self.outbox.proves(past);
+            self.outbox.note_sender_state(past);
         }
 
         let mut has_sent_to_peers = false;
@@ -165,7 +165,7 @@ impl<'a, P: Process, N: Outbox<P::Message>, A: Answers<P>, O: Observer<P>> Drive
     /// Drains `outputs`, showing them to the observer and responding to the clients that are waiting for them.
     fn deliver_outputs(&mut self, outputs: &mut Vec<P::Output>) {
         for output in outputs.iter() {
-            self.observer.telling(output);
+            self.observer.on_output(output);
         }
         self.local.deliver_outputs(outputs);
     }

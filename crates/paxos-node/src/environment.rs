@@ -53,7 +53,7 @@ pub trait Disk<R> {
 
     /// Returns whether the application should take a snapshot now, to make the next checkpoint smaller. The default is
     /// false.
-    fn wants_snapshot(&mut self) -> bool {
+    fn take_snapshot_request(&mut self) -> bool {
         false
     }
 
@@ -147,7 +147,7 @@ pub trait Outbox<M> {
     /// Notifies the outbox of what the sender has stored, as proved by the messages that it is about to send, including
     /// those to itself. `past` summarises that state (see [`Process::past_in`]), and is used to detect a node that
     /// restarts from an old copy of its data. The default does nothing.
-    fn proves(&mut self, past: Past) {
+    fn note_sender_state(&mut self, past: Past) {
         let _ = past;
     }
 
@@ -212,7 +212,7 @@ pub trait Observer<P: Process> {
     }
 
     /// Called when an output is delivered to the application.
-    fn telling(&mut self, output: &P::Output) {
+    fn on_output(&mut self, output: &P::Output) {
         let _ = output;
     }
 }

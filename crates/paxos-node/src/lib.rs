@@ -4,7 +4,7 @@
 //! *effects*: messages, records to store, timers and outputs. This crate performs those effects and contains no
 //! protocol logic itself. Its event loop, [`drive()`], handles one batch of events at a time. Every durability
 //! guarantee rests on this loop, which sends a vote only after all earlier records are durable. While a slow disk syncs
-//! (`fsync`), a [`Node`] continues with other work, following the rules in [`Syncs`](paxos_process::Syncs).
+//! (`fsync`), a [`Node`] continues with other work, following the rules in [`SyncPolicy`](paxos_process::SyncPolicy).
 //!
 //! # Which types to use
 //!
@@ -16,7 +16,7 @@
 //! - [`NodeData`] opens the store of a Multi-Paxos node that should recover if its data has been lost. Its
 //!   documentation shows the node's restart loop.
 //! - [`Answers`] matches the process's outputs to client requests. Use [`Matching`] if the process has few outputs, or
-//!   [`Carried`] if it carries each request's token through to its response.
+//!   [`TokenCarrying`] if it carries each request's token through to its response.
 //! - [`Client`] sends a node one request at a time, whereas [`Connection`] can have thousands in flight.
 //! - To supply your own environment, call [`drive()`] with a [`Disk`], an [`Outbox`] and an [`Observer`].
 //!
@@ -142,7 +142,7 @@
 //! | | received data: a buffer and a frame | 1.25 MiB | |
 //! | a disconnected peer | queued messages | 2 MiB | one per peer |
 //! | the process | inputs that it hasn't handled yet | `MAX_INBOX_BYTES` = 64 MiB | |
-//! | | records that aren't durable yet | 2 × `Syncs::MANY` = 64 MiB, plus one batch's records | |
+//! | | records that aren't durable yet | 2 × `SyncPolicy::MAX_UNSYNCED_BYTES` = 64 MiB, plus one batch's records | |
 //! | all clients | unanswered requests | `MAX_PENDING_REQUESTS` = 65,536 requests, and `MAX_PENDING_BYTES` = 128 MiB in total | |
 //!
 //! The connection counts come from `ConnectionLimits` in `listen`. They are lower if the operating system doesn't let
@@ -222,9 +222,11 @@ mod ports;
 
 mod fuzzing;
 
-pub use clients::{Answers, AskError, Carried, Client, Connection, Inbox, MAX_REQUEST, Matching, Postbox, mailbox};
+pub use clients::{
+    Answers, AskError, Client, Connection, Inbox, MAX_REQUEST, MailboxSender, Matching, TokenCarrying, mailbox,
+};
 pub use clock::{Clock, Durations};
-pub use data::{Beginning, NodeData, expect_data, found, known_nodes};
+pub use data::{Beginning, NodeData, create_founding_marker, expect_data, known_nodes};
 pub use drive::drive;
 pub use environment::{Disk, Observer, Outbox};
 #[doc(hidden)]

@@ -12,7 +12,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use paxos_process::{Event, EventOf, NodeSet, Overdue, Process, TimerOp};
+use paxos_process::{BatchOrder, Event, EventOf, NodeSet, Process, TimerOp};
 
 use crate::{
     Answers, Clock, Inbox,
@@ -123,11 +123,11 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
 
         if std::mem::take(&mut self.has_peer_messages) {
             // Recording the arrival lets the clock extend its timeouts for slow peers.
-            self.clock.hear(awaited_senders, now);
+            self.clock.on_message(awaited_senders, now);
         }
         // A peer that has disconnected has probably crashed, so shorten the timers that wait for it.
         for peer in std::mem::take(&mut self.disconnected_peers).iter() {
-            self.clock.hurry(peer, awaited_senders, now);
+            self.clock.on_disconnect(peer, awaited_senders, now);
         }
     }
 
@@ -159,7 +159,7 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
 
     /// Adds the inputs that have already arrived to `batch`, up to the batch limit, without blocking.
     ///
-    /// Overdue timers fire first, and inputs may have to wait for them (see [`Overdue`]). The same applies to the
+    /// Overdue timers fire first, and inputs may have to wait for them (see [`BatchOrder`]). The same applies to the
     /// events that are already in `batch`.
     pub(crate) fn fill_batch(&mut self, batch: &mut Vec<EventOf<P>>, process: &P) {
         self.fill_batch_with_timeout(Some(Duration::ZERO), batch, process);
@@ -174,7 +174,7 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
     }
 
     /// Waits up to `timeout` for an input, or indefinitely if it is `None`, and then fills `batch` according to the
-    /// rules in [`Overdue`].
+    /// rules in [`BatchOrder`].
     fn fill_batch_with_timeout(&mut self, timeout: Option<Duration>, batch: &mut Vec<EventOf<P>>, process: &P) {
         if self.is_stopping {
             return;
@@ -186,8 +186,8 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
         let timeout = self.apply_quarantine(batch, timeout);
         // Read the clock and collect new inputs, unless earlier inputs are still waiting for overdue timers.
         let now = self.saved_clock_reading.take().unwrap_or_else(|| self.collect_inputs(timeout));
-        let Overdue { first: first_timer, admits_messages, admits_requests, .. } =
-            Overdue::of(process, self.clock.overdue_timers(now));
+        let BatchOrder { first: first_timer, admits_messages, admits_requests, .. } =
+            BatchOrder::of(process, self.clock.overdue_timers(now));
 
         // The earliest overdue timer goes first. The node's own events follow it, unless they must wait for more
         // timers.
@@ -237,7 +237,7 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
     }
 
     /// Moves inputs from the inbox to `queued_inputs`, waiting up to `timeout` if there are none. Returns the time
-    /// after doing so, because [`Overdue`] requires the clock to be read after the inputs have been collected.
+    /// after doing so, because [`BatchOrder`] requires the clock to be read after the inputs have been collected.
     fn collect_inputs(&mut self, timeout: Option<Duration>) -> Instant {
         if self.queued_inputs.is_empty() {
             match self.receive_input(timeout) {

@@ -18,8 +18,8 @@ use serde::{Serialize, de::DeserializeOwned};
 use tokio::sync::oneshot;
 
 use crate::{
-    Address, Answers, AskError, Clock, Disk, Durations, Identity, Key, KnownNodes, Leases, Local, Observer, OldCopy,
-    Postbox, Roster, Stats,
+    Address, Answers, AskError, Clock, Disk, Durations, Identity, Key, KnownNodes, Leases, Local, MailboxSender,
+    Observer, OldCopy, Roster, Stats,
     clients::{self, Input},
     drive::{self, DiskThread, DriverContext, SharedDisk},
     mailbox,
@@ -131,7 +131,7 @@ pub struct Node<P: Process, A: Answers<P>> {
 /// A handle for sending requests to a running node. It can be used from any thread.
 pub struct Handle<P: Process, A: Answers<P>> {
     /// The sending end of the process's inbox.
-    postbox: Postbox<P, A>,
+    postbox: MailboxSender<P, A>,
     stats: Stats,
 }
 
@@ -160,7 +160,7 @@ where
     where
         D: Disk<P::Record, Error: Into<Box<dyn Error + Send + Sync>>> + Send + 'static,
     {
-        Self::start_among(Peers::default(), config, process, recovered, disk, observer)
+        Self::start_with_peers(Peers::default(), config, process, recovered, disk, observer)
     }
 
     /// Like [`start`](Self::start), but with the additional options in [`Peers`], such as addressing peers by host name
@@ -169,7 +169,7 @@ where
     /// # Errors
     ///
     /// Same as [`start`](Self::start).
-    pub fn start_among<D>(
+    pub fn start_with_peers<D>(
         peers: Peers,
         config: Config<P, A>,
         mut process: P,

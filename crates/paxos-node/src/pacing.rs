@@ -1,8 +1,8 @@
 //! Extends a node's timers to suit its measured network and disk latency, and warns the operator when this is
 //! necessary.
 //!
-//! [`Pace`](paxos_process::Pace) computes the durations. A timer's [`Wait`] says what must happen before it fires, such
-//! as the end of an election.
+//! [`AdaptiveTimeouts`](paxos_process::AdaptiveTimeouts) computes the durations. A timer's [`Wait`] says what must
+//! happen before it fires, such as the end of an election.
 
 use std::{
     ops::RangeInclusive,
@@ -14,7 +14,8 @@ use tracing::{info, warn};
 
 use crate::Stats;
 
-/// Connects a node's clock to the [`Pace`](paxos_process::Pace) that holds its latency measurements.
+/// Connects a node's clock to the [`AdaptiveTimeouts`](paxos_process::AdaptiveTimeouts) that holds its latency
+/// measurements.
 pub(crate) struct Pacing {
     node: NodeId,
     /// The protocol in the node's identity, which determines the options that a warning suggests.
@@ -54,7 +55,7 @@ impl Pacing {
         now: Instant,
     ) -> RangeInclusive<Duration> {
         let mut pace = self.stats.pace();
-        let range = pace.length(self.node, wait, is_quorum, configured_range.clone());
+        let range = pace.start_timer(self.node, wait, is_quorum, configured_range.clone());
         let is_extended = range != configured_range;
         let slowdown = is_extended.then(|| (pace.of_quorum(self.node, is_quorum), pace.failed_ballots()));
         drop(pace);

@@ -16,7 +16,7 @@ use paxos_process::NodeSet;
 use paxos_wal::{WalError, create_directory, private_file, sync_directory};
 use serde::{Serialize, de::DeserializeOwned};
 
-use crate::{Disk as _, Identity, KnownNodes, Origin, Store, StoreError, found, store::cluster_file};
+use crate::{Disk as _, Identity, KnownNodes, Origin, Store, StoreError, create_founding_marker, store::cluster_file};
 
 /// A hash of the records that all of a cluster's founding members start with. It becomes their cluster ID, so they
 /// reject nodes with a different seed, or with none, even if they have never been in contact before.
@@ -72,7 +72,7 @@ impl Seed {
             KnownNodes::open(&staging, node, Origin::NewCluster).map_err(write_error)?;
             cluster_file::write(&ClusterId::with_shared_mark(members, self.0), &staging).map_err(write_error)?;
             // Write the `founding-member` marker.
-            Ok(found(&staging).map_err(write_error)?)
+            Ok(create_founding_marker(&staging).map_err(write_error)?)
         });
 
         staging_result.inspect_err(|_| drop(remove_leftovers(directory)))?; // frees the space again if the disk is full

@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use paxos_process::{Delay, NodeId, Pace};
+use paxos_process::{AdaptiveTimeouts, Delay, NodeId};
 
 use crate::Disk;
 
@@ -16,7 +16,7 @@ use crate::Disk;
 pub struct Stats {
     counts: Arc<Mutex<Counts>>,
     /// The measured round-trip and sync times.
-    pace: Arc<Mutex<Pace>>,
+    pace: Arc<Mutex<AdaptiveTimeouts>>,
     /// When the sync that is in progress started, if there is one.
     sync_started_at: Arc<Mutex<Option<Instant>>>,
 }
@@ -146,7 +146,7 @@ impl Stats {
 
     /// Locks the measured round-trip and sync times. The connections and the disk update them, and the timers adapt to
     /// them.
-    pub(crate) fn pace(&self) -> MutexGuard<'_, Pace> {
+    pub(crate) fn pace(&self) -> MutexGuard<'_, AdaptiveTimeouts> {
         self.pace.lock().expect("the lock is never poisoned")
     }
 
@@ -219,8 +219,8 @@ impl<R, D: Disk<R>> Disk<R> for Measured<D> {
         self.disk.is_long()
     }
 
-    fn wants_snapshot(&mut self) -> bool {
-        self.disk.wants_snapshot()
+    fn take_snapshot_request(&mut self) -> bool {
+        self.disk.take_snapshot_request()
     }
 
     fn expect_shorter_checkpoint(&mut self) {

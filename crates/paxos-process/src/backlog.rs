@@ -21,7 +21,8 @@ use core::time::Duration;
 
 /// A message that is queued for a peer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Waiting<M> {
+#[doc(hidden)]
+pub struct QueuedMessage<M> {
     /// When the process sent the message and it entered the queue, according to any monotonic clock.
     pub since: Duration,
     /// The size of the message in bytes, which counts towards the limits.
@@ -53,7 +54,7 @@ pub struct Backlog<M> {
 /// A first-in, first-out queue of messages, and their total size.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Lane<M> {
-    messages: VecDeque<Waiting<M>>,
+    messages: VecDeque<QueuedMessage<M>>,
     bytes: usize,
 }
 
@@ -72,7 +73,7 @@ impl<M> Backlog<M> {
 
     /// Queues a message, calling `on_drop` with each message that has to be discarded. If the same data is already
     /// queued, the message is returned instead, because the peer will receive that data anyway.
-    pub fn push(&mut self, entry: Waiting<M>, mut on_drop: impl FnMut(M)) -> Option<M> {
+    pub fn push(&mut self, entry: QueuedMessage<M>, mut on_drop: impl FnMut(M)) -> Option<M> {
         if entry.bulk.is_some() {
             if self.bulk.messages.iter().any(|queued| queued.bulk == entry.bulk) {
                 return Some(entry.message);
@@ -94,12 +95,12 @@ impl<M> Backlog<M> {
     }
 
     /// Removes and returns the next message to transmit.
-    pub fn pop(&mut self) -> Option<Waiting<M>> {
+    pub fn pop(&mut self) -> Option<QueuedMessage<M>> {
         self.pop_sent_until(Duration::MAX)
     }
 
     /// Like [`pop`](Self::pop), but ignores messages that were sent after `cutoff`.
-    pub fn pop_sent_until(&mut self, cutoff: Duration) -> Option<Waiting<M>> {
+    pub fn pop_sent_until(&mut self, cutoff: Duration) -> Option<QueuedMessage<M>> {
         let is_ready = |lane: &Lane<M>| lane.oldest_send_time().is_some_and(|sent_at| sent_at <= cutoff);
         let has_current = is_ready(&self.current);
         let has_bulk = is_ready(&self.bulk);
@@ -154,7 +155,7 @@ impl<M> Backlog<M> {
         } else {
             (MAX_DISCONNECTED_BYTES, MAX_DISCONNECTED_AGE)
         };
-        let is_expired = |entry: &Waiting<M>| now.saturating_sub(entry.since) > max_age;
+        let is_expired = |entry: &QueuedMessage<M>| now.saturating_sub(entry.since) > max_age;
         while (self.current.bytes > max_bytes || self.current.messages.front().is_some_and(is_expired))
             && let Some(entry) = self.current.pop()
         {
@@ -196,12 +197,12 @@ impl<M> Lane<M> {
         self.messages.front().map(|first| first.since)
     }
 
-    fn push(&mut self, entry: Waiting<M>) {
+    fn push(&mut self, entry: QueuedMessage<M>) {
         self.bytes += entry.bytes;
         self.messages.push_back(entry);
     }
 
-    fn pop(&mut self) -> Option<Waiting<M>> {
+    fn pop(&mut self) -> Option<QueuedMessage<M>> {
         let entry = self.messages.pop_front()?;
         self.bytes -= entry.bytes;
         Some(entry)
@@ -237,7 +238,7 @@ mod tests {
     fn push(backlog: &mut Backlog<u32>, is_bulk: bool, message: u32, bytes: usize, sent_at_secs: u64) -> Vec<u32> {
         let mut dropped = Vec::new();
         let bulk = is_bulk.then_some((message.into(), 0));
-        backlog.push(Waiting { since: Duration::from_secs(sent_at_secs), bytes, bulk, message }, |message| {
+        backlog.push(QueuedMessage { since: Duration::from_secs(sent_at_secs), bytes, bulk, message }, |message| {
             dropped.push(message);
         });
         dropped

@@ -81,12 +81,12 @@ impl<M, R, T, O> Effects<M, R, T, O> {
 
     /// Runs a step of a process that is nested inside another one. The inner process's messages, records and timers are
     /// added to these effects, while its outputs are returned for the outer process to handle.
-    pub fn inside<P>(&mut self, step: impl FnOnce(&mut Effects<M, R, T, P>)) -> Vec<P> {
-        self.inside_with_timers(step)
+    pub fn nested<P>(&mut self, step: impl FnOnce(&mut Effects<M, R, T, P>)) -> Vec<P> {
+        self.nested_with_timers(step)
     }
 
-    /// Like [`inside`](Self::inside), but for an inner process with a different timer type.
-    pub fn inside_with_timers<P, U: Into<T>>(&mut self, step: impl FnOnce(&mut Effects<M, R, U, P>)) -> Vec<P> {
+    /// Like [`nested`](Self::nested), but for an inner process with a different timer type.
+    pub fn nested_with_timers<P, U: Into<T>>(&mut self, step: impl FnOnce(&mut Effects<M, R, U, P>)) -> Vec<P> {
         // Lend the shared lists to the inner process, and give it its own lists of timers and outputs.
         let Self { sends, records, sends_after_sync, timers, outputs } = mem::take(self);
         let mut inner = Effects { sends, records, sends_after_sync, timers: Vec::new(), outputs: Vec::new() };

@@ -80,7 +80,7 @@ fn an_inner_process_shares_effects_but_returns_its_outputs() {
     out.persist(1);
     out.emit("before");
 
-    let outputs = out.inside(|out| {
+    let outputs = out.nested(|out| {
         out.persist(2);
         out.send_after_sync(NodeSet::first(1), 3);
         out.emit('x');

@@ -51,14 +51,15 @@ use self::{election::Election, lead::Lead, voters::Voters};
 ///
 /// The remaining methods are optional. Most of them support tools or the extensions in `paxos-multi`.
 ///
-/// - **Elections driven by a failure detector**: [`open`](Self::open), [`heard_of`](Self::heard_of),
-///   [`stop`](Self::stop).
+/// - **Elections driven by a failure detector**: [`start_election`](Self::start_election),
+///   [`heard_of`](Self::heard_of), [`stop`](Self::stop).
 /// - **Batching and performance**: [`has_room`](Self::has_room), [`propose_all`](Self::propose_all),
-///   [`learned_own`](Self::learned_own), [`again`](Self::again).
-/// - **Reads**: [`serves_from`](Self::serves_from).
-/// - **Thrifty leaders**, which send proposals only to a quorum: [`spare`](Self::spare), [`selected`](Self::selected).
+///   [`learned_own`](Self::learned_own), [`retransmit_overdue`](Self::retransmit_overdue).
+/// - **Reads**: [`first_free_slot`](Self::first_free_slot).
+/// - **Thrifty leaders**, which send proposals only to a quorum: [`skip_acceptors`](Self::skip_acceptors),
+///   [`thrifty_recipients`](Self::thrifty_recipients).
 /// - **Membership changes**: [`set_voters`](Self::set_voters), [`voters`](Self::voters),
-///   [`known_voters`](Self::known_voters), [`nodes`](Self::nodes), [`may_propose`](Self::may_propose).
+///   [`voters_known_below`](Self::voters_known_below), [`nodes`](Self::nodes), [`may_propose`](Self::may_propose).
 /// - **Inspection**: [`opened`](Self::opened), [`promised_by`](Self::promised_by), [`proposed`](Self::proposed).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
@@ -157,7 +158,7 @@ impl<V: Value> Proposer<V> {
     ///
     /// To be elected, the proposer needs a quorum that includes every node in `required`. That set is empty except when
     /// a node is recovering from a lost disk.
-    pub fn open(&mut self, required: NodeSet, out: &mut Effects<V>) {
+    pub fn start_election(&mut self, required: NodeSet, out: &mut Effects<V>) {
         let Some(ballot) = Ballot::above(self.opened.max(self.outbid), self.id) else {
             return self.stop(); // there is no higher round
         };
@@ -244,8 +245,8 @@ impl<V: Value> Process for Proposer<V> {
         match event {
             Event::Receive { from, message } => self.receive(from, message, out),
             Event::Request(Request::Propose(value)) => self.on_propose(value, out),
-            Event::Request(Request::Campaign) => self.open(NodeSet::EMPTY, out),
-            Event::Timeout(Timer::Heartbeat) => self.again(|_| NodeSet::EMPTY, out),
+            Event::Request(Request::Campaign) => self.start_election(NodeSet::EMPTY, out),
+            Event::Timeout(Timer::Heartbeat) => self.retransmit_overdue(|_| NodeSet::EMPTY, out),
             Event::Start | Event::Timeout(Timer::Election | Timer::Suspicion | Timer::Lease(_)) | Event::Request(_) => {
             }
         }

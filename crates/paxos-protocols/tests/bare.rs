@@ -12,7 +12,7 @@ use paxos_protocols::{
     leader::{Driver, Io},
     messages::{
         Slot,
-        multi::{Entry, Output, PART, Request, Timer},
+        multi::{Entry, MAX_PART_BYTES, Output, Request, Timer},
     },
     multi,
     process::{Effects, Event, NodeId, NodeSet, Process},
@@ -301,7 +301,7 @@ fn interrupt_snapshot_transfer<P: LogReplica>(equal_snapshots: bool) -> (u8, u8)
     for _ in 0..3 {
         let upto = cluster.choose_ten_commands();
         for id in [N1, N2] {
-            cluster.node(id).request(Request::Compact { upto, state: vec![id.0; 100 * PART].into() });
+            cluster.node(id).request(Request::Compact { upto, state: vec![id.0; 100 * MAX_PART_BYTES].into() });
         }
     }
 
@@ -315,7 +315,9 @@ fn interrupt_snapshot_transfer<P: LogReplica>(equal_snapshots: bool) -> (u8, u8)
     cluster.running.remove(&N1);
 
     let first_and_last_bytes = |(id, output)| match output {
-        Output::Installed { state, .. } if id == N3 => Some((state.as_slice()[0], state.as_slice()[100 * PART - 1])),
+        Output::Installed { state, .. } if id == N3 => {
+            Some((state.as_slice()[0], state.as_slice()[100 * MAX_PART_BYTES - 1]))
+        }
         _ => None,
     };
     let installed_bytes =

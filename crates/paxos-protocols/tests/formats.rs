@@ -123,9 +123,9 @@ fn multi_paxos_message_formats_are_stable() {
     assert_displays(Message::Snapshot(snapshot_part()), "Snapshot to s9, bytes 1..3 of 5: xy");
 
     // Recovery from a lost disk. `life` identifies one incarnation of the node.
-    assert_displays(Message::Recall { life: 7 }, "Recall");
-    assert_displays(Message::Remind { life: 7, highest: Some(ballot) }, "Remind b2.3");
-    assert_displays(Message::Remind { life: 7, highest: None }, "Remind no ballot");
+    assert_displays(Message::Recall { incarnation: 7 }, "Recall");
+    assert_displays(Message::Remind { incarnation: 7, highest: Some(ballot) }, "Remind b2.3");
+    assert_displays(Message::Remind { incarnation: 7, highest: None }, "Remind no ballot");
 
     // Batches, and snapshots that carry the membership.
     assert_displays(
@@ -219,8 +219,8 @@ fn leaderless_log_formats_are_stable() {
     let end_slot = Slot(9);
 
     assert_displays(Message::Instance(slot, single::Message::Learn { value: ENTRY_A }), "s4 Learn a");
-    assert_displays(Message::Ask { life: 1, question: 7 }, "Ask 7");
-    assert_displays(Message::Heard { life: 1, question: 7, upto: end_slot }, "Heard 7 to s9");
+    assert_displays(Message::Ask { incarnation: 1, question: 7 }, "Ask 7");
+    assert_displays(Message::Heard { incarnation: 1, question: 7, upto: end_slot }, "Heard 7 to s9");
     assert_displays(Message::Learned { upto: end_slot }, "Learned to s9");
     assert_displays(Message::Fetch { from: slot, partial: None }, "Fetch from s4");
     assert_displays(Message::Fetch { from: slot, partial: Some((end_slot, 0)) }, "Fetch from s4, has the value of s9");

@@ -215,7 +215,7 @@ impl RequestOptions {
                 }
                 report_unknown(format!("{id} did not respond within {:?}, so {unknown_outcome}\n{help}", self.timeout))
             }
-            ClientError::Dismissed(_) => {
+            ClientError::ClosedByNode(_) => {
                 report_unknown(format!("{id}: {error}, so {unknown_outcome}{wrong_command_note}"))
             }
             error if error.is_unknown() => report_unknown(format!("{id}: {error}, so {unknown_outcome}")),

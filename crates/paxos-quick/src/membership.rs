@@ -17,7 +17,7 @@ use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Rule;
 pub(crate) use paxos_server::tools::target::names;
 use paxos_server::{
-    inspect::{Inspected, inspect_members, inspect_others, resolved, strays},
+    inspect::{Inspected, inspect_members, inspect_others, misaddressed_nodes, resolved},
     overview::Overview,
 };
 use serde_json::{Value, json};
@@ -38,7 +38,7 @@ pub(crate) fn discover(config: &mut Config) -> (Inspected, Option<Configuration>
         let (mut inspections, chosen_membership) = inspect_members(config, Instant::now() + config.deadline);
         let (overview, moved_nodes) = in_parallel(
             || Overview::of(config, &inspections),
-            || strays(config, &inspections, Instant::now() + config.deadline),
+            || misaddressed_nodes(config, &inspections, Instant::now() + config.deadline),
         );
 
         // Try the members that haven't responded yet, at their latest known addresses.

@@ -186,7 +186,7 @@ fn protocol_list() -> String {
     let protocols = quote_all(ENTRIES.iter().map(|entry| entry.name).collect());
     format!(
         "{protocols}, or one of the key-value stores built on them: {}",
-        quote_all(Protocol::ALL.map(Protocol::world).to_vec())
+        quote_all(Protocol::ALL.map(Protocol::script_name).to_vec())
     )
 }
 

@@ -33,7 +33,7 @@ impl Egalitarian {
 
     /// The number of nodes that a fast quorum may leave out, `e`. It never exceeds `f`.
     #[must_use]
-    pub const fn outside_fast(self) -> u8 {
+    pub const fn fast_fault_tolerance(self) -> u8 {
         let max_failures = self.0.len() as u8 - self.majority();
         // The largest `e` that satisfies `2e + f - 1 <= n`.
         let largest_safe = self.majority().div_ceil(2);
@@ -49,7 +49,7 @@ impl Egalitarian {
     /// Whether `nodes` are a fast quorum. Nodes that are not members do not count.
     #[must_use]
     pub const fn is_fast(self, nodes: NodeSet) -> bool {
-        self.0.difference(nodes).len() <= self.outside_fast() as usize
+        self.0.difference(nodes).len() <= self.fast_fault_tolerance() as usize
     }
 }
 
@@ -63,7 +63,7 @@ mod tests {
         for n in 1..20 {
             let quorums = Egalitarian::of(&Quorums::majority(NodeSet::first(n)).unwrap());
             let f = n - quorums.majority();
-            let e = quorums.outside_fast();
+            let e = quorums.fast_fault_tolerance();
             let is_allowed = |e: u8| e <= f && 2 * e + f <= n + 1;
 
             assert!(is_allowed(e) && !is_allowed(e + 1), "{n} nodes");

@@ -10,7 +10,7 @@ pub enum QuorumError {
     /// There are no acceptors.
     NoMembers,
     /// A phase-1 quorum and a phase-2 quorum are disjoint, so two values could be chosen.
-    MayMiss {
+    Disjoint {
         /// A set that could elect a proposer.
         phase1: NodeSet,
         /// A set that could choose a value.
@@ -20,7 +20,7 @@ pub enum QuorumError {
     },
     /// The fast quorums are too small: a classic quorum and two fast quorums have no node in common. If the votes in a
     /// fast ballot were split between two values, a proposer would be unable to tell which one was chosen.
-    TooFast {
+    FastQuorumTooSmall {
         /// A set that could elect a proposer.
         classic: NodeSet,
         /// Two sets that could each choose a value in a fast ballot.
@@ -29,7 +29,7 @@ pub enum QuorumError {
         members: u8,
     },
     /// The size of a quorum is 0 or exceeds the number of members (or the sum of their weights).
-    OutOfReach {
+    SizeOutOfRange {
         /// The size or weight of a phase-1 quorum.
         phase1: u8,
         /// The size or weight of a phase-2 quorum, or the size of a fast quorum.
@@ -53,20 +53,20 @@ impl fmt::Display for QuorumError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::NoMembers => f.write_str("a cluster needs at least one acceptor"),
-            Self::MayMiss { phase1, phase2, total } => write!(
+            Self::Disjoint { phase1, phase2, total } => write!(
                 f,
                 "{phase1} could elect a proposer and {phase2} could choose a value, but they share no node, so two \
                  values could be chosen. Increase the phase-1 or phase-2 quorum until the two add up to more than \
                  {total}"
             ),
-            Self::TooFast { classic, fast: [first, second], members } => write!(
+            Self::FastQuorumTooSmall { classic, fast: [first, second], members } => write!(
                 f,
                 "{first} and {second} could each choose a value in a fast ballot, and {classic} could elect a proposer, but \
                  no node is in all three sets, so the proposer could not tell which value was chosen. Increase the \
                  quorums until the classic quorum plus twice the fast quorum is more than {}",
                 2 * members
             ),
-            Self::OutOfReach { phase1, phase2, total } => write!(
+            Self::SizeOutOfRange { phase1, phase2, total } => write!(
                 f,
                 "invalid quorum sizes {phase1} and {phase2}: each must be between 1 and {total}, the total number of \
                  votes in the cluster"

@@ -53,7 +53,7 @@ pub use egalitarian::Egalitarian;
 pub use error::QuorumError;
 pub use joint::Joint;
 pub use paxos_process::{NodeId, NodeSet};
-pub use rule::{NoRule, Rule};
+pub use rule::{ParseRuleError, Rule};
 pub use weights::Weights;
 
 /// The acceptors of a cluster and the sets of them that form quorums. Every phase-1 quorum intersects every phase-2
@@ -101,9 +101,9 @@ impl Quorums {
     ///
     /// # Errors
     ///
-    /// - [`QuorumError::MayMiss`] if `phase1 + phase2` doesn't exceed the number of members, because a phase-1 quorum
+    /// - [`QuorumError::Disjoint`] if `phase1 + phase2` doesn't exceed the number of members, because a phase-1 quorum
     ///   and a phase-2 quorum could then be disjoint.
-    /// - [`QuorumError::OutOfReach`] if `phase1` or `phase2` is 0 or exceeds the number of members.
+    /// - [`QuorumError::SizeOutOfRange`] if `phase1` or `phase2` is 0 or exceeds the number of members.
     /// - [`QuorumError::NoMembers`] if `members` is empty.
     pub fn flexible(members: NodeSet, phase1: u8, phase2: u8) -> Result<Self, QuorumError> {
         let count = members.len() as u8;
@@ -111,13 +111,13 @@ impl Quorums {
             return Err(QuorumError::NoMembers);
         }
         if phase1 == 0 || phase2 == 0 || phase1 > count || phase2 > count {
-            return Err(QuorumError::OutOfReach { phase1, phase2, total: count });
+            return Err(QuorumError::SizeOutOfRange { phase1, phase2, total: count });
         }
 
         if phase1 + phase2 <= count {
             let electors = wrapping_range(members, 0, phase1);
             let voters = wrapping_range(members, phase1, phase2);
-            return Err(QuorumError::MayMiss { phase1: electors, phase2: voters, total: count });
+            return Err(QuorumError::Disjoint { phase1: electors, phase2: voters, total: count });
         }
         Ok(Self { members, family: Family::Counts { phase1, phase2 } })
     }
@@ -146,10 +146,10 @@ impl Quorums {
     ///
     /// # Errors
     ///
-    /// - [`QuorumError::MayMiss`] if a set that can elect a proposer is disjoint from a set that can choose a value.
+    /// - [`QuorumError::Disjoint`] if a set that can elect a proposer is disjoint from a set that can choose a value.
     ///   The check considers the actual sets, so `phase1 + phase2` doesn't have to exceed the total weight.
     /// - [`QuorumError::Weights`] unless there is exactly one weight for each member.
-    /// - [`QuorumError::OutOfReach`] if `phase1` or `phase2` is 0 or exceeds the total weight.
+    /// - [`QuorumError::SizeOutOfRange`] if `phase1` or `phase2` is 0 or exceeds the total weight.
     /// - [`QuorumError::NoMembers`] if `members` is empty.
     pub fn weighted(members: NodeSet, weights: Weights, phase1: u8, phase2: u8) -> Result<Self, QuorumError> {
         if members.is_empty() {
@@ -161,11 +161,11 @@ impl Quorums {
 
         let total = weights.total_weight(members, members);
         if phase1 == 0 || phase2 == 0 || phase1 > total || phase2 > total {
-            return Err(QuorumError::OutOfReach { phase1, phase2, total });
+            return Err(QuorumError::SizeOutOfRange { phase1, phase2, total });
         }
 
         if let Some((phase1, phase2)) = weights.find_disjoint_quorums(members, phase1, phase2) {
-            return Err(QuorumError::MayMiss { phase1, phase2, total });
+            return Err(QuorumError::Disjoint { phase1, phase2, total });
         }
         Ok(Self { members, family: Family::Weighted { weights, phase1, phase2 } })
     }
@@ -178,9 +178,9 @@ impl Quorums {
     pub fn fast(members: NodeSet) -> Result<Self, QuorumError> {
         let member_count = members.len() as u8;
         let classic = member_count / 2 + 1;
-        // The smallest size for which `classic + 2 * fast > 2 * member_count`: see `fast_of`.
+        // The smallest size for which `classic + 2 * fast > 2 * member_count`: see `fast_with_sizes`.
         let fast = (2 * member_count - classic) / 2 + 1;
-        Self::fast_of(members, classic, fast)
+        Self::fast_with_sizes(members, classic, fast)
     }
 
     /// Quorums for Fast Paxos with explicit sizes. Any `classic` members are a quorum in both phases, and any `fast`
@@ -195,21 +195,21 @@ impl Quorums {
     ///
     /// # Errors
     ///
-    /// [`QuorumError::TooFast`] if some classic quorum and two fast quorums have no node in common. The other errors
-    /// are the same as for [`flexible`](Self::flexible).
-    pub fn fast_of(members: NodeSet, classic: u8, fast: u8) -> Result<Self, QuorumError> {
+    /// [`QuorumError::FastQuorumTooSmall`] if some classic quorum and two fast quorums have no node in common. The
+    /// other errors are the same as for [`flexible`](Self::flexible).
+    pub fn fast_with_sizes(members: NodeSet, classic: u8, fast: u8) -> Result<Self, QuorumError> {
         // Any two classic quorums must intersect.
         Self::flexible(members, classic, classic)?;
         let member_count = members.len() as u8;
         if fast > member_count {
-            return Err(QuorumError::OutOfReach { phase1: classic, phase2: fast, total: member_count });
+            return Err(QuorumError::SizeOutOfRange { phase1: classic, phase2: fast, total: member_count });
         }
 
         if classic + 2 * fast <= 2 * member_count {
             // Build a counterexample by placing the three sets one after another around a circle of the members.
             // Together they go round at most twice, so no node is in all three.
             let fast_sets = [wrapping_range(members, classic, fast), wrapping_range(members, classic + fast, fast)];
-            return Err(QuorumError::TooFast {
+            return Err(QuorumError::FastQuorumTooSmall {
                 classic: wrapping_range(members, 0, classic),
                 fast: fast_sets,
                 members: member_count,

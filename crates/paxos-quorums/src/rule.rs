@@ -15,7 +15,7 @@ use crate::{NodeSet, QuorumError, Quorums, Weights};
 /// let rule: Rule = "flexible:3,2".parse()?;
 /// assert_eq!(rule.of(NodeSet::first(4)), Quorums::flexible(NodeSet::first(4), 3, 2));
 /// assert_eq!(rule.to_string(), "flexible 3 2");
-/// # Ok::<(), paxos_quorums::NoRule>(())
+/// # Ok::<(), paxos_quorums::ParseRuleError>(())
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rule {
@@ -30,7 +30,7 @@ pub enum Rule {
     /// Majorities, and the smallest possible fast quorums: [`Quorums::fast`].
     Fast,
     /// The quorum size for both phases of a classic ballot, followed by the size for a fast ballot:
-    /// [`Quorums::fast_of`].
+    /// [`Quorums::fast_with_sizes`].
     FastOf(u8, u8),
 }
 
@@ -47,7 +47,7 @@ impl Rule {
             Self::Grid(columns) => Quorums::grid(members, columns),
             Self::Weighted(phase1, phase2, weights) => Quorums::weighted(members, weights, phase1, phase2),
             Self::Fast => Quorums::fast(members),
-            Self::FastOf(classic, fast) => Quorums::fast_of(members, classic, fast),
+            Self::FastOf(classic, fast) => Quorums::fast_with_sizes(members, classic, fast),
         }
     }
 }
@@ -69,15 +69,15 @@ impl fmt::Display for Rule {
 const MAX_NUMBERS: usize = 20;
 
 impl FromStr for Rule {
-    type Err = NoRule;
+    type Err = ParseRuleError;
 
-    fn from_str(text: &str) -> Result<Self, NoRule> {
+    fn from_str(text: &str) -> Result<Self, ParseRuleError> {
         let mut words = text.trim().split([' ', ':', ',']);
         let name = words.next();
         // Read the numbers after the name into a fixed array, because this crate doesn't allocate.
         let mut numbers = [None; MAX_NUMBERS];
         for number in &mut numbers {
-            *number = words.next().map(|word| word.parse().map_err(|_| NoRule)).transpose()?;
+            *number = words.next().map(|word| word.parse().map_err(|_| ParseRuleError)).transpose()?;
         }
 
         // A trailing `None` requires that no further number follows.
@@ -87,20 +87,20 @@ impl FromStr for Rule {
             (Some("grid"), [Some(columns), None, ..]) => Ok(Self::Grid(columns)),
             (Some("weighted"), [Some(phase1), Some(phase2), Some(first_weight), other_weights @ ..]) => {
                 let weights = Weights::of([first_weight].into_iter().chain(other_weights.into_iter().flatten()));
-                weights.map(|weights| Self::Weighted(phase1, phase2, weights)).map_err(|_| NoRule)
+                weights.map(|weights| Self::Weighted(phase1, phase2, weights)).map_err(|_| ParseRuleError)
             }
             (Some("fast"), [None, ..]) => Ok(Self::Fast),
             (Some("fast"), [Some(classic), Some(fast), None, ..]) => Ok(Self::FastOf(classic, fast)),
-            _ => Err(NoRule),
+            _ => Err(ParseRuleError),
         }
     }
 }
 
 /// The error returned when a string cannot be parsed as a quorum rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct NoRule;
+pub struct ParseRuleError;
 
-impl fmt::Display for NoRule {
+impl fmt::Display for ParseRuleError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(
             "expected majority, flexible:P1,P2, grid:COLUMNS, weighted:P1,P2:W,W,... (one weight from 1 to 15 per \
@@ -109,4 +109,4 @@ impl fmt::Display for NoRule {
     }
 }
 
-impl core::error::Error for NoRule {}
+impl core::error::Error for ParseRuleError {}

@@ -5,7 +5,7 @@ extern crate alloc;
 
 use alloc::{format, string::ToString, vec::Vec};
 
-use crate::{NoRule, NodeId, NodeSet, QuorumError, Quorums, Rule, Weights};
+use crate::{NodeId, NodeSet, ParseRuleError, QuorumError, Quorums, Rule, Weights};
 
 /// Whether every phase-1 quorum shares a node with every phase-2 quorum. Each phase must have at least one quorum.
 fn quorums_intersect(quorums: &Quorums) -> bool {
@@ -37,8 +37,8 @@ fn flexible_quorums_must_share_a_node() {
             let is_in_range = (1..=node_count).contains(&phase1) && (1..=node_count).contains(&phase2);
             match Quorums::flexible(NodeSet::first(node_count), phase1, phase2) {
                 Ok(quorums) => assert!(is_in_range && quorums_intersect(&quorums), "{quorums}"),
-                Err(QuorumError::OutOfReach { .. }) => assert!(!is_in_range),
-                Err(QuorumError::MayMiss { phase1: phase1_set, phase2: phase2_set, .. }) => {
+                Err(QuorumError::SizeOutOfRange { .. }) => assert!(!is_in_range),
+                Err(QuorumError::Disjoint { phase1: phase1_set, phase2: phase2_set, .. }) => {
                     assert!(is_in_range && phase1_set.intersection(phase2_set).is_empty(), "{phase1_set} {phase2_set}");
                     assert_eq!((phase1_set.len(), phase2_set.len()), (phase1.into(), phase2.into()));
                 }
@@ -103,7 +103,7 @@ fn weights_are_accepted_only_if_quorums_share_a_node() {
                         }
                         valid_cases_with_low_sum += u32::from(phase1 + phase2 <= total);
                     }
-                    Err(QuorumError::MayMiss { phase1: phase1_set, phase2: phase2_set, .. }) => {
+                    Err(QuorumError::Disjoint { phase1: phase1_set, phase2: phase2_set, .. }) => {
                         assert!(
                             !always_intersect && phase1_set.intersection(phase2_set).is_empty(),
                             "{phase1_set} {phase2_set}"
@@ -139,7 +139,7 @@ fn weights_must_fit_the_members() {
         assert_eq!(weighted(invalid, 1, 1), Err(QuorumError::Weights), "{invalid:?}");
     }
     for (phase1, phase2) in [(0, 4), (4, 0), (5, 4), (4, 5)] {
-        assert_eq!(weighted(&[2, 1, 1], phase1, phase2), Err(QuorumError::OutOfReach { phase1, phase2, total: 4 }));
+        assert_eq!(weighted(&[2, 1, 1], phase1, phase2), Err(QuorumError::SizeOutOfRange { phase1, phase2, total: 4 }));
     }
 
     // Sixteen members of weight 15: eight weigh exactly 120, so 121 takes nine.
@@ -170,10 +170,10 @@ fn a_classic_and_two_fast_quorums_share_a_node() {
             let always_intersect =
                 sets_of_size(fast).all(|first| sets_of_size(fast).all(|second| intersect_every_classic(first, second)));
 
-            match Quorums::fast_of(NodeSet::first(node_count), classic, fast) {
+            match Quorums::fast_with_sizes(NodeSet::first(node_count), classic, fast) {
                 Ok(quorums) => assert!(always_intersect, "{quorums}"),
-                Err(QuorumError::MayMiss { .. }) => assert!(2 * classic <= node_count),
-                Err(QuorumError::TooFast { classic: classic_set, fast: [first, second], .. }) => {
+                Err(QuorumError::Disjoint { .. }) => assert!(2 * classic <= node_count),
+                Err(QuorumError::FastQuorumTooSmall { classic: classic_set, fast: [first, second], .. }) => {
                     assert!(!always_intersect, "{classic} and {fast} of {node_count}");
                     assert!(
                         classic_set.intersection(first).intersection(second).is_empty(),
@@ -189,7 +189,7 @@ fn a_classic_and_two_fast_quorums_share_a_node() {
     assert!(!Quorums::majority(NodeSet::first(3)).unwrap().is_fast(NodeSet::first(3)), "there is no fast ballot");
     // Some texts give the size of a fast quorum as three quarters of the nodes, rounded down. For five nodes, that is
     // one too few.
-    assert!(matches!(Quorums::fast_of(NodeSet::first(5), 3, 3), Err(QuorumError::TooFast { .. })));
+    assert!(matches!(Quorums::fast_with_sizes(NodeSet::first(5), 3, 3), Err(QuorumError::FastQuorumTooSmall { .. })));
 }
 
 #[test]
@@ -270,5 +270,5 @@ fn rules_can_be_parsed_from_their_text() {
     // A rule can have 16 weights, but not 17.
     let longest_rule = format!("weighted 9 8:{}1", "1,".repeat(15));
     assert_eq!(longest_rule.parse::<Rule>().unwrap().to_string(), longest_rule);
-    assert_eq!(format!("{longest_rule},1").parse::<Rule>(), Err(NoRule));
+    assert_eq!(format!("{longest_rule},1").parse::<Rule>(), Err(ParseRuleError));
 }

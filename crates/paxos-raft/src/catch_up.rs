@@ -27,7 +27,7 @@ impl<V: Value> Replica<V> {
         resume_at: Option<(Slot, u64)>,
         out: &mut Effects<V>,
     ) -> Option<(Slot, u64)> {
-        let (upto, offset) = self.log.send_parts_with(
+        let (upto, offset) = self.log.send_parts(
             to,
             resume_at,
             |last_term, part| self.install_snapshot_message(last_term, part),
@@ -94,7 +94,7 @@ impl<V: Value> Replica<V> {
 
             // If the snapshot is now complete and installed, deliver it to the application.
             if self.chosen == upto {
-                self.log.tell(out);
+                self.log.deliver(out);
             }
         }
         self.record_snapshot_origin();
@@ -121,7 +121,7 @@ impl<V: Value> Replica<V> {
     /// parts if it is ready for them.
     pub(crate) fn on_received(&mut self, from: NodeId, upto: Slot, received_bytes: u64, out: &mut Effects<V>) {
         // Keep this snapshot for as long as the transfer continues.
-        self.log.read_snapshot(upto);
+        self.log.note_snapshot_fetch(upto);
         self.current_gaps().on_received(from, upto, received_bytes);
         self.notify_part_acknowledged(from);
 
@@ -150,7 +150,7 @@ impl<V: Value> Replica<V> {
     fn add_snapshot_part(&mut self, last_term: Term, part: &SnapshotPart, members: Option<&Bytes>) -> bool {
         // If the log has the snapshot's last entry, it keeps its later entries and so its configuration stays valid.
         let has_last_entry = self.log.position(part.upto) == Some(Position { term: last_term, end: part.upto });
-        let was_added = self.log.take(part);
+        let was_added = self.log.add_part(part);
 
         if was_added && let Some(upto) = self.log.install(last_term) {
             self.chosen = upto;

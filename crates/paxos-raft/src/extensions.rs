@@ -18,8 +18,8 @@ use crate::{Effects, Replica};
 impl<V: Value> Replica<V> {
     /// Whether this node may start an election now. The failure detector is checked last because, if it returns false,
     /// it also schedules an election for later.
-    pub(crate) fn may_campaign(&mut self) -> bool {
-        self.may_lead() && self.detector.may_campaign()
+    pub(crate) fn try_campaign(&mut self) -> bool {
+        self.may_lead() && self.detector.try_campaign()
     }
 
     /// Whether this leader may append the application's commands. It may not during a leadership transfer, or once it
@@ -42,8 +42,8 @@ impl<V: Value> Replica<V> {
     /// of no higher term when it received the message from this heartbeat `round`.
     pub(crate) fn notify_reply(&mut self, from: NodeId, round: u64, out: &mut Effects<V>) {
         if self.leads().is_some() && from != self.id {
-            self.detector.alive(from);
-            self.receipts.answer(from, round); // earlier messages to this follower are no longer queued
+            self.detector.on_heartbeat_reply(from);
+            self.receipts.on_reply(from, round); // earlier messages to this follower are no longer queued
             self.confirm_reads(from, round, out);
             self.transfer_if_caught_up(from, out);
         }

@@ -39,7 +39,7 @@ impl<V: Value> Replica<V> {
     /// replies only if it would vote for the sender. A node that can't win therefore never starts an election, which
     /// would raise the other nodes' terms and depose a working leader.
     pub(crate) fn on_pre_vote(&mut self, from: NodeId, round: u64, candidate_last: Position, out: &mut Effects<V>) {
-        if self.detector.is_willing() && self.log.last() <= candidate_last {
+        if self.detector.grants_pre_vote() && self.log.last() <= candidate_last {
             out.send(NodeSet::only(from), Message::Willing { round, term: self.term });
         }
         self.add_follower(from, out); // the sender may not know that it has been removed
@@ -115,7 +115,7 @@ impl<V: Value> Replica<V> {
         self.drop_removed_followers();
         self.handover.on_election_timeout(self.log.end());
 
-        if self.detector.has_quorum(out) {
+        if self.detector.check_quorum(out) {
             self.abort_transfer_if_overdue();
         } else {
             self.step_down(out);
@@ -130,7 +130,7 @@ impl<V: Value> Replica<V> {
         if was_leader {
             self.detector.deposed(out);
             self.handover.cancel();
-            self.reads.give_up(None, out);
+            self.reads.fail_all(None, out);
             out.emit(Output::Follows { leader: None });
         }
     }

@@ -8,7 +8,7 @@ use core::ops::Range;
 
 use paxos_messages::{
     Bytes, SharedSlots, Slot,
-    multi::{Entry, Incoming, Output, PART, SnapshotPart, Snapshots, next_parts},
+    multi::{Entry, MAX_PART_BYTES, Output, SnapshotAssembler, SnapshotPart, Snapshots, next_parts},
 };
 use paxos_process::{NodeSet, Value};
 
@@ -29,7 +29,7 @@ pub struct Log<V> {
     /// How many slots to keep for lagging nodes even though a snapshot covers them.
     retain: u64,
     /// A snapshot that is being received.
-    incoming: Incoming,
+    incoming: SnapshotAssembler,
 }
 
 impl<V: Value> Log<V> {
@@ -43,7 +43,7 @@ impl<V: Value> Log<V> {
             snapshots: Snapshots::new(),
             everywhere: Slot(0),
             retain,
-            incoming: Incoming::new(),
+            incoming: SnapshotAssembler::new(),
         }
     }
 
@@ -73,7 +73,7 @@ impl<V: Value> Log<V> {
 
     /// The entries in `slots`, as chunks of consecutive entries, each paired with its first slot.
     pub(crate) fn entry_chunks(&self, slots: Range<Slot>) -> impl Iterator<Item = (Slot, &[(Term, Entry<V>)])> {
-        self.entries.lists(slots)
+        self.entries.runs(slots)
     }
 
     /// The position just before slot `end`. Returns `None` if that slot is beyond the end of the log, or if the
@@ -93,7 +93,7 @@ impl<V: Value> Log<V> {
     /// A single message can thus skip a whole term of entries that the other log can't have (§5.3). If the result is
     /// before the first stored slot, the other node needs a snapshot.
     #[must_use]
-    pub fn meet(&self, other: Position) -> Slot {
+    pub fn match_point(&self, other: Position) -> Slot {
         let mut end = other.end.min(self.end());
         while self.position(end).is_some_and(|position| position.term > other.term) {
             end = Slot(end.0 - 1); // can't underflow, because the term at slot 0 is 0
@@ -125,7 +125,7 @@ impl<V: Value> Log<V> {
 
     /// Delivers the snapshot, if there is one, to the application. Returns the first slot that the snapshot doesn't
     /// cover.
-    pub fn tell(&self, out: &mut Effects<V>) -> Slot {
+    pub fn deliver(&self, out: &mut Effects<V>) -> Slot {
         if let Some((Position { end, .. }, state)) = self.snapshots.newest() {
             out.emit(Output::Installed { upto: *end, state: state.clone() });
         }
@@ -145,20 +145,20 @@ impl<V: Value> Log<V> {
     /// exceeds 1 GiB and so is too large to send to other nodes.
     pub fn compact(&mut self, upto: Slot, state: Bytes) {
         if upto > self.covered()
-            && Incoming::may_travel(&state)
+            && SnapshotAssembler::fits_size_limit(&state)
             && let Some(position) = self.position(upto)
         {
             self.snapshots.add(position, state);
-            self.incoming.forget_to(upto);
+            self.incoming.discard_if_covered(upto);
             self.discard_compacted_entries();
         }
     }
 
     /// Records that every member has stored all slots below `slot`, and discards the entries that are no longer needed.
-    pub fn learned_by_all(&mut self, slot: Slot) {
+    pub fn note_learned_by_all(&mut self, slot: Slot) {
         if slot > self.everywhere {
             self.everywhere = slot;
-            self.snapshots.learned_by_all(slot);
+            self.snapshots.note_learned_by_all(slot);
             self.discard_compacted_entries();
         }
     }
@@ -181,24 +181,9 @@ impl<V: Value> Log<V> {
     /// Sends the next parts of a snapshot. `partial` identifies the snapshot that the recipient has partly received and
     /// how many of its bytes it has. Returns the slot of the snapshot being sent and the byte offset at which these
     /// parts start, or `None` if there is nothing to send.
-    pub fn send_parts(
-        &self,
-        to: NodeSet,
-        term: Term,
-        partial: Option<(Slot, u64)>,
-        out: &mut Effects<V>,
-    ) -> Option<(Slot, u64)> {
-        self.send_parts_with(
-            to,
-            partial,
-            |last_term, part| Message::InstallSnapshot { term, last: last_term, part },
-            out,
-        )
-    }
-
-    /// Like [`send_parts`](Self::send_parts), but calls `make_message` to wrap each part, passing it the term of the
-    /// snapshot's last entry.
-    pub(crate) fn send_parts_with(
+    ///
+    /// `make_message` wraps each part, and receives the term of the snapshot's last entry.
+    pub(crate) fn send_parts(
         &self,
         to: NodeSet,
         partial: Option<(Slot, u64)>,
@@ -221,20 +206,20 @@ impl<V: Value> Log<V> {
     pub(crate) fn snapshot_part(&self, upto: Slot, offset: u64) -> Option<(Term, SnapshotPart)> {
         // `select` returns an older snapshot only to a node that already has some of it, so claim to have one byte.
         let (position, state, _) = self.snapshots.select(Some((upto, 1)))?;
-        let part = SnapshotPart::cut(position.end, state, offset, PART).next()?;
+        let part = SnapshotPart::split(position.end, state, offset, MAX_PART_BYTES).next()?;
         (position.end == upto).then_some((position.term, part))
     }
 
     /// Records that a node is receiving the snapshot up to slot `upto`. The log keeps that snapshot for as long as the
     /// transfer continues.
-    pub fn read_snapshot(&mut self, upto: Slot) {
-        self.snapshots.read(upto);
+    pub fn note_snapshot_fetch(&mut self, upto: Slot) {
+        self.snapshots.note_snapshot_fetch(upto);
     }
 
     /// Records that a node is receiving the entries from `first_slot` on. The log keeps them for as long as the
     /// transfer continues.
-    pub fn read(&mut self, first_slot: Slot) {
-        self.snapshots.read_log(first_slot);
+    pub fn note_log_fetch(&mut self, first_slot: Slot) {
+        self.snapshots.note_log_fetch(first_slot);
     }
 
     /// The slot of the snapshot that is being received, and the number of bytes that have arrived.
@@ -245,13 +230,13 @@ impl<V: Value> Log<V> {
 
     /// Discards the parts of the incoming snapshot that have arrived so far.
     pub(crate) fn discard_partial_snapshot(&mut self) {
-        self.incoming = Incoming::new();
+        self.incoming = SnapshotAssembler::new();
     }
 
     /// Adds a part to the incoming snapshot if it directly follows those already received. Returns whether it was
     /// added.
-    pub fn take(&mut self, part: &SnapshotPart) -> bool {
-        self.incoming.take(part)
+    pub fn add_part(&mut self, part: &SnapshotPart) -> bool {
+        self.incoming.add_part(part)
     }
 
     /// Installs the incoming snapshot if all its parts have arrived, and returns the first slot that it doesn't cover.
@@ -260,7 +245,7 @@ impl<V: Value> Log<V> {
     /// The snapshot replaces all entries before its slot. Later entries are kept only if this log contains the
     /// snapshot's last entry (Figure 13, step 6).
     pub fn install(&mut self, last_term: Term) -> Option<Slot> {
-        let (upto, state) = self.incoming.complete()?;
+        let (upto, state) = self.incoming.take_if_complete()?;
         let position = Position { term: last_term, end: upto };
 
         if self.position(upto) == Some(position) {
@@ -282,7 +267,8 @@ impl<V: Value> Log<V> {
     pub fn checkpoint(&self) -> Vec<Record<V>> {
         let snapshot = self.snapshots.newest().into_iter();
         let snapshot_records = snapshot.flat_map(|(position, state)| {
-            SnapshotPart::cut(position.end, state, 0, PART).map(|part| Record::Snapshot(position.term, part))
+            SnapshotPart::split(position.end, state, 0, MAX_PART_BYTES)
+                .map(|part| Record::Snapshot(position.term, part))
         });
 
         let slots = (self.covered().0..self.end().0).map(Slot);

@@ -258,7 +258,7 @@ impl<V> Message<V> {
 
 impl<V> Heartbeat for Message<V> {
     /// If this message is a heartbeat, returns the sender's term as a ballot, and its commit index.
-    fn sign_of_life(&self, from: NodeId) -> Option<(Ballot, Slot)> {
+    fn chosen_report(&self, from: NodeId) -> Option<(Ballot, Slot)> {
         if let Self::AppendEntries { term, entry: None, chosen, .. } = self {
             Some((Ballot { round: term.0, node: from }, *chosen))
         } else {

@@ -83,20 +83,20 @@ impl<V: Value> Observed for Replica<V> {
     }
 
     /// The values that can be chosen without any application proposing them: a new leader's no-op.
-    fn unasked() -> Vec<Entry<V>> {
+    fn implicit_values() -> Vec<Entry<V>> {
         vec![Entry::Noop]
     }
 
-    fn first_members(&self) -> Option<String> {
+    fn initial_members(&self) -> Option<String> {
         self.members.describe_initial()
     }
 
-    fn change_of_members(&self, value: &Entry<V>) -> Option<String> {
+    fn membership_change(&self, value: &Entry<V>) -> Option<String> {
         self.members.describe_change(value)
     }
 
     /// Whether the model checker and random runs fire `timer`.
-    fn is_searched(timer: Timer) -> bool {
+    fn may_fire_in_search(timer: Timer) -> bool {
         // Without leases, `Election` has every effect that `Suspicion` has. Leases need a clock, which a search lacks.
         matches!(timer, Timer::Heartbeat | Timer::Election)
     }

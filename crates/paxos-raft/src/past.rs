@@ -16,7 +16,7 @@ use crate::{Message, Position, Replica, Term};
 
 impl<V: Value> Replica<V> {
     /// What this node's durable state proves about `node`, which may be this node itself.
-    pub(crate) fn past_of(&self, node: NodeId) -> Past {
+    pub(crate) fn summary_of(&self, node: NodeId) -> Past {
         if node == self.id {
             let last = self.log.last();
             past_with_log(self.term, last.end).merge(past_with_entry_before(last))

@@ -43,7 +43,7 @@ impl<V: Value> Replica<V> {
     /// different logs.
     pub(crate) fn campaign(&mut self, out: &mut Effects<V>) {
         let Some(term) = self.term.0.checked_add(1).map(Term) else { return };
-        if self.leads().is_some() || !self.may_campaign() {
+        if self.leads().is_some() || !self.try_campaign() {
             return;
         }
 
@@ -57,7 +57,7 @@ impl<V: Value> Replica<V> {
             out.send_after_sync(self.other_voters(), Message::RequestVote { term, last: self.log.last() });
         }
         out.send_after_sync(NodeSet::only(self.id), Message::Vote { term });
-        self.detector.election_goes_on(out);
+        self.detector.restart_election_timer(out);
     }
 
     /// Grants this term's vote to the first candidate whose log is at least as up-to-date as this node's (§5.4.1).
@@ -70,7 +70,7 @@ impl<V: Value> Replica<V> {
             self.voted = Some(from);
             out.persist(Record::Voted(self.term, from));
             // Restart the election timer so that this node doesn't compete with the candidate it voted for.
-            self.detector.election_goes_on(out);
+            self.detector.restart_election_timer(out);
         }
 
         // Reply to a duplicate request too. A candidate's vote for itself is sent by `campaign`.
@@ -120,7 +120,7 @@ impl<V: Value> Replica<V> {
 
         self.role = Role::Follower;
         self.notify_heartbeat();
-        if self.detector.heard(leader, out) {
+        if self.detector.on_leader_message(leader, out) {
             self.handover.on_new_leader(leader);
             out.emit(Output::Follows { leader: Some(leader) });
         }
@@ -244,7 +244,7 @@ impl<V: Value> Replica<V> {
 
         if !self.log_matches(before) {
             // Tell the leader how far to back up. The committed entries always match.
-            let possible_match = self.log.meet(before).max(self.chosen);
+            let possible_match = self.log.match_point(before).max(self.chosen);
             let hint = self.log.position(possible_match).unwrap_or(Position::ORIGIN);
             let send = if self.may_reject_before_sync() { Effects::send } else { Effects::send_after_sync };
             send(out, NodeSet::only(from), Message::Behind { term, refused: before.end, hint, round });
@@ -319,7 +319,7 @@ impl<V: Value> Replica<V> {
         round: u64,
         out: &mut Effects<V>,
     ) {
-        let possible_match = self.log.meet(hint);
+        let possible_match = self.log.match_point(hint);
         let is_handled = self.try_fill_gap(from, possible_match, rejected_slot, out);
         let Role::Leader(leader) = &mut self.role else { return };
 
@@ -361,7 +361,7 @@ impl<V: Value> Replica<V> {
             self.learn(end, out);
         }
 
-        self.log.learned_by_all(self.stored_by_all());
+        self.log.note_learned_by_all(self.stored_by_all());
     }
 }
 
@@ -378,7 +378,7 @@ impl<V: Value> Replica<V> {
         stored_by_all: Slot,
         out: &mut Effects<V>,
     ) {
-        self.log.learned_by_all(stored_by_all);
+        self.log.note_learned_by_all(stored_by_all);
         self.learn(leader_commit.min(matched), out);
     }
 
@@ -390,7 +390,7 @@ impl<V: Value> Replica<V> {
         let upto = upto.min(self.log.end());
         if upto > self.chosen {
             for (first_slot, entries) in self.log.entry_chunks(self.chosen..upto) {
-                let slots = first_slot.and_later().zip(entries);
+                let slots = first_slot.onwards().zip(entries);
                 out.outputs.extend(slots.map(|(slot, (_, value))| Output::Chosen { slot, value: value.clone() }));
             }
             self.chosen = upto;

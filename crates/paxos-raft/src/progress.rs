@@ -10,7 +10,7 @@ use core::ops::Range;
 
 use paxos_messages::{
     Slot,
-    multi::{PART, PARTS, Patience},
+    multi::{MAX_PART_BYTES, PARTS_PER_FETCH, RetryBackoff},
 };
 use paxos_process::{NodeId, NodeSet, Value};
 
@@ -42,7 +42,7 @@ struct FollowerProgress {
     /// Whether the follower has made progress since the last heartbeat.
     progressed: bool,
     /// The retransmission backoff, which decides how many heartbeat intervals to wait for progress.
-    patience: Patience,
+    backoff: RetryBackoff,
 }
 
 /// How the leader is currently replicating to a follower.
@@ -66,7 +66,7 @@ impl FollowerProgress {
             next: log_end,
             state: ProgressState::Probe,
             progressed: true,
-            patience: Patience::default(),
+            backoff: RetryBackoff::default(),
         }
     }
 }
@@ -211,7 +211,7 @@ impl LeaderState {
         self.followers.iter().filter(|(_, follower)| is_awaited(follower)).map(|(node, _)| *node).collect()
     }
 
-    /// Returns the followers that have made no progress for too long (see [`Patience`]), and treats their in-flight
+    /// Returns the followers that have made no progress for too long (see [`RetryBackoff`]), and treats their in-flight
     /// messages as lost. Call this at each heartbeat. The interval doesn't count for the followers in `paused`.
     pub(crate) fn rewind_overdue(&mut self, paused: NodeSet) -> NodeSet {
         let awaited = self.awaited_followers();
@@ -219,8 +219,10 @@ impl LeaderState {
 
         for (node, follower) in &mut self.followers {
             if !awaited.contains(*node) {
-                follower.patience = Patience::default();
-            } else if !paused.contains(*node) && follower.patience.is_over(core::mem::take(&mut follower.progressed)) {
+                follower.backoff = RetryBackoff::default();
+            } else if !paused.contains(*node)
+                && follower.backoff.should_retry(core::mem::take(&mut follower.progressed))
+            {
                 match &mut follower.state {
                     ProgressState::Replicate => {
                         follower.state = ProgressState::Probe;
@@ -334,7 +336,7 @@ impl<V: Value> Replica<V> {
             }
         } else {
             // Pipeline as many entries as the limit allows, and have the log keep them while the follower catches up.
-            self.log.read(follower.next);
+            self.log.note_log_fetch(follower.next);
             while follower.next < log_end
                 && follower.next.0 - follower.matched.0 < self.max_entries_in_flight()
                 && let Some(before) = self.log.position(follower.next)
@@ -353,6 +355,6 @@ impl<V: Value> Replica<V> {
 /// The number of unacknowledged entries that a leader may always send to a follower, even if its window is smaller.
 pub(crate) const MIN_IN_FLIGHT_LIMIT: u64 = 64;
 /// The number of snapshot bytes that the leader sends at a time.
-const PAGE_BYTES: u64 = (PART * PARTS) as u64;
+const PAGE_BYTES: u64 = (MAX_PART_BYTES * PARTS_PER_FETCH) as u64;
 /// The leader sends the next page of a snapshot as soon as no more than this many bytes are in flight.
 const SEND_AHEAD_BYTES: u64 = 3 * PAGE_BYTES;

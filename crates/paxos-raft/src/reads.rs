@@ -26,7 +26,7 @@ impl<V: Value> Replica<V> {
             out.emit(Output::Unreadable { read: read_id, why: Refusal::NotLeader(self.detector.other_leader()) });
         } else if self.reads.has_lease() {
             out.emit(Output::Readable(read_id));
-        } else if self.reads.ask(read_id) {
+        } else if self.reads.enqueue(read_id) {
             // Queuing the read has started a new round, which needs a heartbeat.
             self.confirm_leadership(out);
         }

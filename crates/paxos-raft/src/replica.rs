@@ -16,7 +16,7 @@ pub(crate) mod snapshot_origin;
 
 use alloc::vec::Vec;
 
-use paxos_leader::{Detector, Handover, Reads, Receipts, step_together};
+use paxos_leader::{Detector, LeadershipTransfer, Reads, Receipts, step_batched};
 use paxos_members::IdentityCheck;
 use paxos_messages::{
     Slot,
@@ -77,7 +77,7 @@ pub struct Replica<V> {
     pub(crate) snapshot_origin: snapshot_origin::SnapshotOrigin,
     /// Tracks requested leadership transfers.
     #[cfg_attr(feature = "serde", serde(skip))]
-    pub(crate) handover: Handover,
+    pub(crate) handover: LeadershipTransfer,
     #[cfg_attr(feature = "serde", serde(skip))]
     pub(crate) snapshot_gaps: snapshot_gaps::SnapshotGaps,
     #[cfg_attr(feature = "serde", serde(skip))]
@@ -115,7 +115,7 @@ impl<V: Value> Replica<V> {
             bookmark: bookmark::Bookmark::NONE,
             early_replies: early_replies::EarlyReplies::OFF,
             snapshot_origin: snapshot_origin::SnapshotOrigin::NONE,
-            handover: Handover::new(false),
+            handover: LeadershipTransfer::new(false),
             snapshot_gaps: snapshot_gaps::SnapshotGaps::new(false),
             delays: delays::Delays::new(false),
         }
@@ -240,7 +240,7 @@ impl<V: Value> Process for Replica<V> {
 
     /// The leader replicates consecutive commands in a single message: see [`Message::AppendAll`].
     fn step_all(&mut self, events: impl IntoIterator<Item = Event<V>>, out: &mut Effects<V>) {
-        step_together(self, events, out, Self::propose_all);
+        step_batched(self, events, out, Self::propose_all);
     }
 
     fn replay(&mut self, record: Record<V>) {
@@ -279,12 +279,12 @@ impl<V: Value> Process for Replica<V> {
     }
 
     fn is_quorum(&self, nodes: NodeSet) -> bool {
-        self.detector.is_enough(nodes)
+        self.detector.is_quorum(nodes)
     }
 
     /// What `node` is known to have stored, for detecting a restart from an old copy of its data. See `past.rs`.
     fn past(&self, node: NodeId) -> Past {
-        self.past_of(node)
+        self.summary_of(node)
     }
 
     fn past_in(message: &Message<V>) -> Past {

@@ -23,7 +23,7 @@ impl<V: Value> Replica<V> {
     /// Starts or restarts the node. The application receives the stored snapshot, if there is one, followed by any
     /// entries that a saved [`bookmark`](Self::bookmark) shows to be committed.
     pub(crate) fn on_start(&mut self, out: &mut Effects<V>) {
-        self.log.tell(out);
+        self.log.deliver(out);
         self.learn_from_bookmark(out);
 
         self.start_identity_check(out);
@@ -67,7 +67,7 @@ impl<V: Value> Replica<V> {
                 self.notify_written(slot);
             }
             Record::AppendedAll(first_slot, entries) => {
-                for (slot, (term, entry)) in first_slot.and_later().zip(entries.iter().cloned()) {
+                for (slot, (term, entry)) in first_slot.onwards().zip(entries.iter().cloned()) {
                     self.restore(Record::Appended(slot, term, entry));
                 }
             }

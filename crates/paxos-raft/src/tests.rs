@@ -10,7 +10,7 @@ use alloc::{collections::BTreeSet, string::ToString, vec, vec::Vec};
 
 use paxos_messages::{
     Slot, Tunable as _, Tuning,
-    multi::{Entry, PART, PARTS, Request, Timer},
+    multi::{Entry, MAX_PART_BYTES, PARTS_PER_FETCH, Request, Timer},
 };
 use paxos_process::{NodeId, NodeSet, Process};
 use paxos_quorums::Quorums;
@@ -108,9 +108,9 @@ fn a_large_snapshot_is_transferred_despite_lost_parts() {
     submit(&mut world, LEADER, Request::Propose(1));
     fire_timer(&mut world, LEADER, Timer::Heartbeat);
 
-    // The snapshot fills more than two pages of `PARTS` parts each, and ends with a short part.
-    let full_parts = 2 * PARTS + 3;
-    let state: Vec<u8> = (0..PART * full_parts + 5).map(|offset| (offset / PART) as u8).collect();
+    // The snapshot fills more than two pages of `PARTS_PER_FETCH` parts each, and ends with a short part.
+    let full_parts = 2 * PARTS_PER_FETCH + 3;
+    let state: Vec<u8> = (0..MAX_PART_BYTES * full_parts + 5).map(|offset| (offset / MAX_PART_BYTES) as u8).collect();
     for id in [LEADER, N2] {
         submit(&mut world, id, Request::Compact { upto: Slot(2), state: state.clone().into() });
     }
@@ -125,7 +125,7 @@ fn a_large_snapshot_is_transferred_despite_lost_parts() {
         world.apply(&Choice::Fire(LEADER, Timer::Heartbeat), &mut ());
         while let Some(packet) = world.network().first() {
             let is_lost = matches!(&packet.message, Message::InstallSnapshot { part, .. }
-                if (part.offset / PART as u64).is_multiple_of(3) && lost_offsets.insert(part.offset));
+                if (part.offset / MAX_PART_BYTES as u64).is_multiple_of(3) && lost_offsets.insert(part.offset));
             let choice = if is_lost { Choice::Drop(0) } else { Choice::Deliver(0) };
             world.apply(&choice, &mut ());
         }

@@ -1,8 +1,9 @@
 //! Leadership transfer (Ongaro's dissertation, §3.10).
 //!
 //! During a transfer, the leader rejects new commands so that the target can catch up with the whole log. It then sends
-//! `TimeoutNow`, which tells the target to start an election. With [`Handover`](paxos_leader::Handover) enabled (the
-//! `catch_up_first` tuning option), the leader doesn't start the transfer until the target has nearly caught up.
+//! `TimeoutNow`, which tells the target to start an election. With
+//! [`LeadershipTransfer`](paxos_leader::LeadershipTransfer) enabled (the `catch_up_first` tuning option), the leader
+//! doesn't start the transfer until the target has nearly caught up.
 
 use paxos_messages::multi::Timer;
 use paxos_process::{NodeId, NodeSet, Value};
@@ -34,7 +35,7 @@ impl<V: Value> Replica<V> {
     /// Handles the application's request to transfer leadership to `target`. The request is ignored if this node isn't
     /// the leader or `target` can't take over.
     pub(crate) fn on_transfer(&mut self, target: NodeId, out: &mut Effects<V>) {
-        if !self.handover.is_on() {
+        if !self.handover.is_pending() {
             self.transfer_immediately(target, out);
         } else if let Some(matched) = self.leader_state_mut().and_then(|leader| leader.match_index_of(target))
             && self.may_transfer_to(target)
@@ -49,7 +50,7 @@ impl<V: Value> Replica<V> {
     pub(crate) fn transfer_if_caught_up(&mut self, follower: NodeId, out: &mut Effects<V>) {
         let Some(matched) = self.leader_state_mut().and_then(|leader| leader.match_index_of(follower)) else { return };
 
-        let has_caught_up = self.handover.answer(follower, matched, self.log.end());
+        let has_caught_up = self.handover.on_reply(follower, matched, self.log.end());
         if has_caught_up
             && self.may_transfer_to(follower)
             && let Some(leader) = self.leader_state_mut()
@@ -100,7 +101,7 @@ impl<V: Value> Replica<V> {
             if self.detector.is_leased() {
                 self.handover.on_step_down_for(transferee.node);
                 self.step_down(out); // followers won't vote for the target while they receive heartbeats
-            } else if self.handover.is_on() {
+            } else if self.handover.is_pending() {
                 out.set_timer(Timer::Election); // a new command would make the candidate's log too short
             }
         }

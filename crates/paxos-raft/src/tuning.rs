@@ -1,7 +1,7 @@
 //! Applies a [`Tuning`] to a replica. A `Tuning` is a set of flags that enable optional behaviour, such as overlapping
 //! reads. [`Tuning::SHIPPED`] enables everything that real clusters use.
 
-use paxos_leader::Handover;
+use paxos_leader::LeadershipTransfer;
 use paxos_messages::{Tunable, Tuning};
 use paxos_process::Value;
 
@@ -13,7 +13,7 @@ use crate::{
 impl<V: Value> Tunable for Replica<V> {
     /// Applies the options that concern Raft, and ignores the others.
     fn tuned(mut self, tuning: Tuning) -> Self {
-        self.handover = Handover::new(tuning.catch_up_first).backing_off(tuning.backs_off);
+        self.handover = LeadershipTransfer::new(tuning.catch_up_first).with_backoff(tuning.backs_off);
         self.snapshot_gaps = SnapshotGaps::new(tuning.detects_loss);
         self.delays = Delays::new(tuning.tolerates_delays);
 

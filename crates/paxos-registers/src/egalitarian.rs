@@ -1,7 +1,7 @@
 //! The key-value store on Egalitarian Paxos (EPaxos).
 //!
-//! Each key has the same [`State`] as in the CASPaxos store. A node batches the client operations ([`Wish`]) that are
-//! queued for a key into one command, proposes the command, and responds to the clients once it has been executed.
+//! Each key has the same [`State`] as in the CASPaxos store. A node batches the client operations ([`RegisterOp`]) that
+//! are queued for a key into one command, proposes the command, and responds to the clients once it has been executed.
 //! Range reads have no single key, so they are queued under `None`.
 
 mod pipeline;
@@ -11,8 +11,8 @@ use core::{fmt, ops::Bound};
 
 use paxos_epaxos::{self as epaxos, Access, Content, Keys, Message, Record, Replica, Timer};
 use paxos_kv::{
-    Ask, Batch, Command, Failure, Fold, Found, Operation, Outcome, Output, Page, Query, Reply, Request, SessionId,
-    Status,
+    Ask, Batch, Command, DigestHasher, Failure, Found, Operation, Outcome, Output, Page, Query, Reply, Request,
+    SessionId, Status,
 };
 use paxos_messages::{Fact, Memory, Observed, Phase, Slot, Tunable, Tuning, multi::Entry};
 use paxos_process::{BulkId, EffectsOf, Event, EventOf, MissingPast, NodeId, NodeSet, Past, Process, Wait};
@@ -20,7 +20,7 @@ use paxos_quorums::Quorums;
 
 use self::pipeline::Pipeline;
 use crate::{
-    Key, State, Wish,
+    Key, RegisterOp, State,
     deduplication::DEFAULT_MAX_RESPONSES,
     pending::{PendingOperations, parse_request},
 };
@@ -158,7 +158,7 @@ impl Egalitarian {
     ///
     /// Panics if `max_responses` is 0, because no write could ever complete, or if it exceeds the default of 1,024.
     #[must_use]
-    pub fn remembering(self, max_responses: usize) -> Self {
+    pub fn with_max_responses(self, max_responses: usize) -> Self {
         assert!(
             (1..=DEFAULT_MAX_RESPONSES).contains(&max_responses),
             "a key must store between 1 and {DEFAULT_MAX_RESPONSES} responses"
@@ -173,17 +173,18 @@ impl Egalitarian {
     }
 
     /// Returns this node's status, in which `applied` is the number of executed commands. The digest, a hash of the
-    /// state, is 0 unless the node is [at rest](Replica::is_at_rest), because only then can its state be compared with
-    /// another node's.
+    /// state, is 0 unless the node is [at rest](Replica::is_quiescent), because only then can its state be compared
+    /// with another node's.
     #[must_use]
     pub fn status(&self) -> Status {
         let states = self.replica.keys().range(..);
-        let add_to_digest = |hasher: Fold, (key, state): (&Key, &State)| match (key, &state.value) {
+        let add_to_digest = |hasher: DigestHasher, (key, state): (&Key, &State)| match (key, &state.value) {
             (Key::Of(key), Some(value)) => hasher.bytes(key.as_slice()).bytes(value.as_slice()),
             _ => hasher.word(state.opened),
         };
 
-        let digest = if self.replica.is_at_rest() { states.fold(Fold::new(), add_to_digest).finish() } else { 0 };
+        let digest =
+            if self.replica.is_quiescent() { states.fold(DigestHasher::new(), add_to_digest).finish() } else { 0 };
         Status { digest, ..self.counters() }
     }
 
@@ -247,7 +248,7 @@ impl Egalitarian {
         // long.
         let overhead_bytes = key.as_ref().map_or(RANGE_READ_BYTES, |key| OPERATION_OVERHEAD_BYTES + key_len(key));
         let mut total_bytes = 0;
-        let fits = |operation: &&Wish| {
+        let fits = |operation: &&RegisterOp| {
             let is_first = total_bytes == 0;
             total_bytes += overhead_bytes + operation.bytes();
             is_first || total_bytes <= MAX_BATCH_BYTES
@@ -260,10 +261,10 @@ impl Egalitarian {
             operation: Operation::Read(query),
         };
         let to_command = |operation| match (operation, key) {
-            (Wish::Execute(command), _) => command,
-            (Wish::Range(query), _) => read_command(query),
-            (Wish::Read, Some(Key::Of(key))) => read_command(Query::Get { key: key.clone() }),
-            (Wish::Read, _) => unreachable!("a read has a key"),
+            (RegisterOp::Execute(command), _) => command,
+            (RegisterOp::Range(query), _) => read_command(query),
+            (RegisterOp::Read, Some(Key::Of(key))) => read_command(Query::Get { key: key.clone() }),
+            (RegisterOp::Read, _) => unreachable!("a read has a key"),
         };
 
         let commands: Vec<_> =
@@ -282,7 +283,7 @@ impl Egalitarian {
 
     /// Passes an event to the replica and responds to the clients whose commands have finished.
     fn step_replica(&mut self, event: EventOf<Replica<Operations>>, out: &mut EffectsOf<Self>) {
-        for output in out.inside(|out| self.replica.step(event, out)) {
+        for output in out.nested(|out| self.replica.step(event, out)) {
             let (command, mut outcomes) = match output {
                 // Only commands that this node has proposed since it started have clients waiting for them.
                 epaxos::Output::Executed { command, answer: outcomes, is_asked: true, .. } => {
@@ -303,7 +304,7 @@ impl Egalitarian {
             self.pending.release(&operations);
             for (token, operation) in operations {
                 let reply = match (operation, outcomes.next()) {
-                    (Wish::Read | Wish::Range(_), Some(Outcome::Found(found))) => Reply::Found(found),
+                    (RegisterOp::Read | RegisterOp::Range(_), Some(Outcome::Found(found))) => Reply::Found(found),
                     (_, outcome) => outcome.map_or(Reply::Unknown, Reply::Done),
                 };
                 out.emit(Output::Answer { token, reply });

@@ -105,7 +105,7 @@ pub use paxos_kv as kv;
 pub use paxos_process as process;
 pub use paxos_quorums as quorums;
 pub use registers::{Register, Registers};
-pub use state::{Key, State, Wish, Wishes};
+pub use state::{Key, RegisterBatch, RegisterOp, State};
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-//! Validates client requests, and queues the operations ([`Wish`]) that a node hasn't responded to yet.
+//! Validates client requests, and queues the operations ([`RegisterOp`]) that a node hasn't responded to yet.
 //!
 //! A register has at most one batch of operations in flight, and all operations that arrive in the meantime form the
 //! next batch. As in a log, the cost of a batch hardly depends on its size. The Egalitarian Paxos store uses the same
@@ -13,7 +13,7 @@ use core::mem;
 use paxos_kv::{Ask, Command, Failure, MAX_COMMAND, Operation, Query, Reply, Status, members::Objection};
 use paxos_messages::Slot;
 
-use crate::{Key, Wish};
+use crate::{Key, RegisterOp};
 
 /// The operations that are waiting for a response, whether they are queued or in flight.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -29,8 +29,8 @@ pub(crate) struct PendingOperations {
 /// The pending operations on one key, each with the token that identifies its client's request.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Queue {
-    in_flight: Vec<(u64, Wish)>,
-    queued: VecDeque<(u64, Wish)>,
+    in_flight: Vec<(u64, RegisterOp)>,
+    queued: VecDeque<(u64, RegisterOp)>,
 }
 
 impl PendingOperations {
@@ -39,7 +39,7 @@ impl PendingOperations {
     }
 
     /// Queues an operation, or returns `Busy` if that would exceed the limit on their number or total size.
-    pub(crate) fn enqueue(&mut self, key: Option<Key>, token: u64, operation: Wish) -> Result<(), Reply> {
+    pub(crate) fn enqueue(&mut self, key: Option<Key>, token: u64, operation: RegisterOp) -> Result<(), Reply> {
         if self.count >= MAX_PENDING_OPERATIONS || self.bytes + operation.bytes() > MAX_PENDING_BYTES {
             return Err(Reply::Busy);
         }
@@ -52,14 +52,14 @@ impl PendingOperations {
 
     /// Moves all operations queued for `key` into a new batch and returns them. Returns `None` if nothing is queued or
     /// a batch is already in flight.
-    pub(crate) fn start_batch(&mut self, key: &Option<Key>) -> Option<Vec<Wish>> {
+    pub(crate) fn start_batch(&mut self, key: &Option<Key>) -> Option<Vec<RegisterOp>> {
         let queue = self.queues.get_mut(key).filter(|queue| queue.in_flight.is_empty())?;
         queue.in_flight.extend(queue.queued.drain(..));
         Some(queue.in_flight.iter().map(|(_, operation)| operation.clone()).collect())
     }
 
     /// Removes the batch that is in flight for `key` and returns its operations.
-    pub(crate) fn finish_batch(&mut self, key: &Option<Key>) -> Vec<(u64, Wish)> {
+    pub(crate) fn finish_batch(&mut self, key: &Option<Key>) -> Vec<(u64, RegisterOp)> {
         let Some(queue) = self.queues.get_mut(key) else { return Vec::new() };
         let batch = mem::take(&mut queue.in_flight);
         if queue.queued.is_empty() {
@@ -71,13 +71,13 @@ impl PendingOperations {
     }
 
     /// The operations on `key` that aren't part of a batch yet.
-    pub(crate) fn queued(&self, key: &Option<Key>) -> impl Iterator<Item = &Wish> {
+    pub(crate) fn queued(&self, key: &Option<Key>) -> impl Iterator<Item = &RegisterOp> {
         self.queues.get(key).into_iter().flat_map(|queue| &queue.queued).map(|(_, operation)| operation)
     }
 
     /// Removes the first `count` operations queued for `key`, for a caller that tracks its batches itself. They still
     /// count towards the limits until they are passed to [`release`](Self::release).
-    pub(crate) fn take(&mut self, key: &Option<Key>, count: usize) -> Vec<(u64, Wish)> {
+    pub(crate) fn take(&mut self, key: &Option<Key>, count: usize) -> Vec<(u64, RegisterOp)> {
         let Some(queue) = self.queues.get_mut(key) else { return Vec::new() };
         let batch = queue.queued.drain(..count).collect();
         if queue.queued.is_empty() {
@@ -87,7 +87,7 @@ impl PendingOperations {
     }
 
     /// Stops counting a finished batch towards the limits.
-    pub(crate) fn release(&mut self, batch: &[(u64, Wish)]) {
+    pub(crate) fn release(&mut self, batch: &[(u64, RegisterOp)]) {
         self.count -= batch.len();
         self.bytes -= batch.iter().map(|(_, operation)| operation.bytes()).sum::<usize>();
     }
@@ -121,7 +121,7 @@ impl PendingOperations {
 pub(crate) fn parse_request(
     request: Ask,
     current_status: impl FnOnce() -> Status,
-) -> Result<(Option<Key>, Wish), Option<Reply>> {
+) -> Result<(Option<Key>, RegisterOp), Option<Reply>> {
     // Checks an operation and returns its key. These stores can't run a custom state machine.
     let validated_key = |operation: Operation<&[u8]>| {
         operation.check().map_err(Reply::Failed)?;
@@ -137,12 +137,12 @@ pub(crate) fn parse_request(
         Ask::Members | Ask::Change(_) | Ask::Founding => Err(Some(Reply::Objection(Objection::Fixed))),
         Ask::Transfer(_) => Err(None), // there is no leader
         Ask::Read(query) | Ask::ReadStale(query) => match validated_key(Operation::Read(query.borrowed()))? {
-            None => Ok((None, Wish::Range(query))),
-            key => Ok((key, Wish::Read)),
+            None => Ok((None, RegisterOp::Range(query))),
+            key => Ok((key, RegisterOp::Read)),
         },
         Ask::Execute(command) => match &command {
-            Command::Open { .. } => Ok((Some(Key::Sessions), Wish::Execute(command))),
-            Command::Do { operation, .. } => Ok((validated_key(operation.borrowed())?, Wish::Execute(command))),
+            Command::Open { .. } => Ok((Some(Key::Sessions), RegisterOp::Execute(command))),
+            Command::Do { operation, .. } => Ok((validated_key(operation.borrowed())?, RegisterOp::Execute(command))),
         },
     }
 }

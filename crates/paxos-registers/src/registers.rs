@@ -2,8 +2,8 @@
 //!
 //! The store is a process (a state machine without I/O) that wraps another process, the CASPaxos replica. All messages,
 //! records and timers belong to the replica. The store acts as the replica's application: it turns client requests into
-//! *changes* ([`Wishes`]), which are functions from a register's old state to its new one, and sends each client its
-//! outcome.
+//! *changes* ([`RegisterBatch`]), which are functions from a register's old state to its new one, and sends each client
+//! its outcome.
 //!
 //! Requests that arrive for a register while a change is in flight are batched into the next change. Registers are
 //! independent, so they never wait for each other.
@@ -16,7 +16,7 @@ use paxos_process::{EffectsOf, Event, EventOf, NodeId, NodeSet, Past, Process, W
 use paxos_quorums::Quorums;
 
 use crate::{
-    Key, State, Wishes,
+    Key, RegisterBatch, State,
     deduplication::DEFAULT_MAX_RESPONSES,
     pending::{PendingOperations, parse_request},
 };
@@ -27,7 +27,7 @@ pub type Register = cas::Register<State>;
 /// A node of the CASPaxos key-value store, which has no log.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Registers {
-    replica: Replica<Key, Wishes>,
+    replica: Replica<Key, RegisterBatch>,
     pending: PendingOperations,
     /// The maximum number of responses that a register keeps after a change by this node.
     max_responses: usize,
@@ -55,14 +55,14 @@ impl Registers {
     ///
     /// Panics if `max_responses` is 0, because no write could ever complete.
     #[must_use]
-    pub fn remembering(self, max_responses: usize) -> Self {
+    pub fn with_max_responses(self, max_responses: usize) -> Self {
         assert!(max_responses > 0, "a register must store at least one response");
         Self { max_responses, ..self }
     }
 
     /// Returns the underlying CASPaxos replica, which holds this node's registers.
     #[must_use]
-    pub const fn replica(&self) -> &Replica<Key, Wishes> {
+    pub const fn replica(&self) -> &Replica<Key, RegisterBatch> {
         &self.replica
     }
 
@@ -108,15 +108,15 @@ impl Registers {
     /// Batches all operations queued for `key` into one change and starts it, unless a change is already in flight.
     fn start_change(&mut self, key: Key, out: &mut EffectsOf<Self>) {
         if let Some(operations) = self.pending.start_batch(&Some(key.clone())) {
-            let change = Wishes { operations, max_responses: self.max_responses };
+            let change = RegisterBatch { operations, max_responses: self.max_responses };
             self.step_replica(Event::Request(cas::Request::Change(key, change)), out);
         }
     }
 
     /// Passes an event to the replica. When a change completes or its outcome turns out to be unknown, responds to its
     /// clients and starts the register's next change.
-    fn step_replica(&mut self, event: EventOf<Replica<Key, Wishes>>, out: &mut EffectsOf<Self>) {
-        for output in out.inside(|out| self.replica.step(event, out)) {
+    fn step_replica(&mut self, event: EventOf<Replica<Key, RegisterBatch>>, out: &mut EffectsOf<Self>) {
+        for output in out.nested(|out| self.replica.step(event, out)) {
             let (key, responses) = match output {
                 // Running the change again on the same state reproduces its responses.
                 cas::Output::Changed { key, change, before, .. } => {
@@ -214,6 +214,6 @@ impl Process for Registers {
     }
 
     fn past_in(message: &Self::Message) -> Past {
-        Replica::<Key, Wishes>::past_in(message)
+        Replica::<Key, RegisterBatch>::past_in(message)
     }
 }

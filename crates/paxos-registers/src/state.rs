@@ -1,7 +1,7 @@
 //! The contents of a register, and the CASPaxos change function that applies client operations to them.
 //!
-//! A *register* holds the replicated [`State`] of one [`Key`]. A [`Wish`] is one client operation, and [`Wishes`] is a
-//! batch of them, which CASPaxos applies to the register as a single *change*.
+//! A *register* holds the replicated [`State`] of one [`Key`]. A [`RegisterOp`] is one client operation, and
+//! [`RegisterBatch`] is a batch of them, which CASPaxos applies to the register as a single *change*.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -37,7 +37,7 @@ pub struct State {
 
 /// A client's operation on a single register.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Wish {
+pub enum RegisterOp {
     /// Reads the register's value.
     Read,
     /// Executes this command.
@@ -46,7 +46,7 @@ pub enum Wish {
     Range(Query),
 }
 
-impl Wish {
+impl RegisterOp {
     /// The size of the values in this operation, in bytes. The rest of the operation is small and isn't counted.
     pub(crate) fn bytes(&self) -> usize {
         let Self::Execute(Command::Do { operation, .. }) = self else { return 0 };
@@ -61,13 +61,13 @@ impl Wish {
 /// A batch of operations that a node applies to one register as a single change. The operations never leave the node,
 /// because acceptors vote on the resulting state.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Wishes {
-    pub(crate) operations: Vec<Wish>,
+pub struct RegisterBatch {
+    pub(crate) operations: Vec<RegisterOp>,
     /// The maximum number of responses that the register keeps after this change.
     pub(crate) max_responses: usize,
 }
 
-impl Wishes {
+impl RegisterBatch {
     /// Applies the operations to `old_state`, and returns the register's new state and the response to each operation.
     /// A state of `None` means that the register doesn't exist.
     ///
@@ -77,10 +77,10 @@ impl Wishes {
         let mut state = old_state.cloned().unwrap_or_default();
         let mut capacity = state.answers.capacity(self.max_responses);
 
-        let respond = |operation: &Wish| match operation {
-            Wish::Read => Reply::Found(Found::Value(state.value.clone())),
-            Wish::Execute(command) => Reply::Done(state.execute(&command.borrowed(), &mut capacity)),
-            Wish::Range(_) => Reply::Failed(Failure::NoRanges),
+        let respond = |operation: &RegisterOp| match operation {
+            RegisterOp::Read => Reply::Found(Found::Value(state.value.clone())),
+            RegisterOp::Execute(command) => Reply::Done(state.execute(&command.borrowed(), &mut capacity)),
+            RegisterOp::Range(_) => Reply::Failed(Failure::NoRanges),
         };
         let responses = self.operations.iter().map(respond).collect();
 
@@ -90,7 +90,7 @@ impl Wishes {
     }
 }
 
-impl Change for Wishes {
+impl Change for RegisterBatch {
     type State = State;
 
     fn apply(&self, state: Option<&State>) -> Option<State> {

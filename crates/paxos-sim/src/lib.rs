@@ -99,14 +99,14 @@ pub use choice::{Choice, ChoiceOf};
 pub use diagram::Diagram;
 pub use golden::golden;
 pub use invariants::{History, Invariant};
-pub use minimise::{Smaller, minimise, minimise_within};
+pub use minimise::{Minimised, minimise, minimise_within};
 pub use paxos_messages::{Tunable, Tuning};
 #[cfg(feature = "random")]
 pub use paxos_run::Recorder;
 pub use paxos_run::{Disk, Loopback, Scriptable, Setting};
 #[cfg(feature = "random")]
 pub use random::{Random, Tally};
-pub use script::{Command, Header, Links, Replayed, Script, ScriptError, Which, write_path};
+pub use script::{Command, Header, Links, MessageSelector, Replayed, Script, ScriptError, write_path};
 pub use slot_voters::SlotVoters;
 #[cfg(feature = "random")]
 pub use trace::Trace;

@@ -23,7 +23,7 @@ use crate::{Choice, ChoiceOf, Invariant, Packet, World, panics};
 
 /// A minimised counterexample, as returned by [`minimise_within`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Smaller<C> {
+pub struct Minimised<C> {
     /// The choices of the run. The last one violates the invariant.
     pub path: Vec<C>,
     /// Whether the run is minimal, meaning that no choice can be removed. If false, the minimiser ran out of budget or
@@ -64,7 +64,7 @@ pub fn minimise_within<P: Observed + Clone + Hash>(
     path: &[ChoiceOf<P>],
     budget: u64,
     should_continue: &mut dyn FnMut(usize) -> bool,
-) -> Smaller<ChoiceOf<P>> {
+) -> Minimised<ChoiceOf<P>> {
     let mut minimiser = Minimiser::new(initial, invariant, path, budget, should_continue);
     // Alternate between the two ways of matching messages until neither shortens the run.
     loop {
@@ -76,7 +76,7 @@ pub fn minimise_within<P: Observed + Clone + Hash>(
         }
     }
 
-    Smaller { is_least: !minimiser.is_stopped, path: minimiser.into_path() }
+    Minimised { is_least: !minimiser.is_stopped, path: minimiser.into_path() }
 }
 
 /// The state of one minimisation.

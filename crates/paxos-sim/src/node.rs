@@ -175,6 +175,6 @@ impl<P: Observed + Clone> Node<P> {
 
     /// Returns the pending timers that the model checker or a random run may fire.
     pub(crate) fn explorable_timers(&self) -> impl Iterator<Item = P::Timer> {
-        self.timers.iter().copied().filter(|timer| P::is_searched(*timer))
+        self.timers.iter().copied().filter(|timer| P::may_fire_in_search(*timer))
     }
 }

@@ -124,10 +124,10 @@ impl Random {
     /// all links and restarts all crashed nodes. Before each timer fires, all messages in flight are delivered in
     /// random order.
     ///
-    /// Given enough steps, every pending timer that is [searched](Observed::is_searched) fires. The lowest timer by the
-    /// timer type's ordering fires most often, on every node in turn, while the others fire on just one node at a time.
-    /// If a protocol has a frequent timer and a rare one, the frequent one must therefore be the first variant of its
-    /// timer type.
+    /// Given enough steps, every pending timer that is [searched](Observed::may_fire_in_search) fires. The lowest timer
+    /// by the timer type's ordering fires most often, on every node in turn, while the others fire on just one node at
+    /// a time. If a protocol has a frequent timer and a rare one, the frequent one must therefore be the first variant
+    /// of its timer type.
     ///
     /// The run also stops when nothing more can happen, or when one of `invariants` is violated.
     pub fn heal<P: Observed + Clone + Hash>(
@@ -373,7 +373,7 @@ impl Tally {
 fn timers_for_round<P: Observed + Clone + Hash>(world: &World<P>, round: u32) -> Vec<(NodeId, P::Timer)> {
     let members = world.setting().quorums.members();
     let pending_timers = || {
-        let timers = |id| world.timers(id).iter().filter(|timer| P::is_searched(**timer));
+        let timers = |id| world.timers(id).iter().filter(|timer| P::may_fire_in_search(**timer));
         members.iter().flat_map(move |id| timers(id).map(move |timer| (id, *timer)))
     };
 

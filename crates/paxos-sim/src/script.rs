@@ -117,11 +117,11 @@ pub(crate) struct Line {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Command {
     /// Delivers one or all messages.
-    Deliver(Which),
+    Deliver(MessageSelector),
     /// Delivers a message and leaves a copy in flight.
-    Duplicate(Which),
+    Duplicate(MessageSelector),
     /// Drops a message.
-    Drop(Which),
+    Drop(MessageSelector),
     /// Passes a node a request from its application.
     Request(NodeId, String),
     /// Fires the timer with this name.
@@ -154,7 +154,7 @@ pub enum Command {
 
 /// A message selector, which identifies the messages that a command applies to.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Which {
+pub enum MessageSelector {
     /// All messages that are in flight when the command starts.
     All,
     /// The message at this index in the sorted network.

@@ -42,7 +42,7 @@ impl SlotVoters {
         let world_quorums = world.setting().quorums;
         // Only processes that support membership changes report their initial members.
         let initial_members =
-            world_quorums.members().iter().find_map(|node| world.process(node).first_members()?.parse().ok());
+            world_quorums.members().iter().find_map(|node| world.process(node).initial_members()?.parse().ok());
         let configuration =
             initial_members.map(|members| Configuration { members, ..Configuration::first(world_quorums, 1) });
         let initial_quorums = configuration.as_ref().map_or(world_quorums, |initial| initial.members.quorums);

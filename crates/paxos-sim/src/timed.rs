@@ -17,7 +17,7 @@
 //!    delay its progress, but must not prevent it.
 //!
 //! Like a real node, a simulated node handles events in batches, and its messages and requests wait for
-//! [overdue timers](paxos_process::Overdue). It doesn't handle events during a sync unless the system
+//! [overdue timers](paxos_process::BatchOrder). It doesn't handle events during a sync unless the system
 //! [enables that](System::works_during_syncs). [`Random`](crate::Random) and the model checker always try events during
 //! a sync.
 //!
@@ -28,7 +28,6 @@
 //! it has lost its data.
 
 mod adaptive_timers;
-mod agenda;
 mod aim;
 mod batch;
 mod conditions;
@@ -37,6 +36,7 @@ mod counts;
 mod crashes;
 mod delay;
 mod engine;
+mod event_queue;
 mod frames;
 mod links;
 mod machine;
@@ -57,13 +57,13 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use crate::{ChoiceOf, Happening, Invariant, Packet, Setting, Watch, World};
 
-pub use agenda::Agenda;
-pub use aim::Aim;
+pub use aim::TargetedFault;
 pub use conditions::{Conditions, Costs, DiskFaults, Hardware};
 pub use counts::{Counts, Kind};
 pub(crate) use crashes::keeps_promises_and_votes;
 pub use delay::Jitter;
 pub use engine::{Engine, panic_message};
+pub use event_queue::EventQueue;
 use links::Links;
 pub use machine::Work;
 pub use shrink::shrink;
@@ -92,7 +92,8 @@ pub trait System {
     }
 
     /// Whether timeouts grow when the node that they wait for is slow, as they do on a real node (see
-    /// [`Silence`](paxos_process::Silence) and [`Pace`](paxos_process::Pace)). Fixed timeouts lead to more elections.
+    /// [`MessageGaps`](paxos_process::MessageGaps) and [`AdaptiveTimeouts`](paxos_process::AdaptiveTimeouts)). Fixed
+    /// timeouts lead to more elections.
     fn measures_delays(&self) -> bool {
         false
     }
@@ -115,7 +116,7 @@ pub trait System {
     }
 
     /// The targeted faults to inject in addition to the random faults in the [`Conditions`].
-    fn aims(&self) -> &[Aim] {
+    fn aims(&self) -> &[TargetedFault] {
         &[]
     }
 
@@ -133,9 +134,9 @@ pub trait System {
     }
 
     /// Whether a node keeps handling events while a slow disk syncs, as a real node does (see
-    /// [`Syncs`](paxos_process::Syncs)). If so, a leader also [transfers leadership](Load::hand_over) when its disk
-    /// falls behind. By default this is enabled only in runs with [targeted faults](Self::aims), because other runs
-    /// must be reproducible from their choices alone.
+    /// [`SyncPolicy`](paxos_process::SyncPolicy)). If so, a leader also [transfers leadership](Load::hand_over) when
+    /// its disk falls behind. By default this is enabled only in runs with [targeted faults](Self::aims), because other
+    /// runs must be reproducible from their choices alone.
     fn works_during_syncs(&self) -> bool {
         !self.aims().is_empty()
     }
@@ -225,7 +226,7 @@ pub trait Load<P: Observed> {
     fn answered(&mut self, _sent_at: Duration, _node: NodeId, _output: P::Output) {}
 
     /// Called once, when all faults have ended.
-    fn mended(&mut self, now: Duration);
+    fn on_faults_end(&mut self, now: Duration);
 
     /// The nodes that an operator has shut down permanently because they are no longer members.
     fn stopped(&self) -> NodeSet {
@@ -243,7 +244,7 @@ pub trait Load<P: Observed> {
 
     /// Returns a description of the problem if the clients have seen an incorrect result. Called once, at the end of
     /// the run.
-    fn complaint(&mut self, _world: &World<P>) -> Option<String> {
+    fn failure(&mut self, _world: &World<P>) -> Option<String> {
         None
     }
 }

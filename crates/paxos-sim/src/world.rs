@@ -62,9 +62,9 @@ impl<P: Observed + Clone + Hash> World<P> {
         let nodes: Vec<_> =
             setting.quorums.members().iter().map(|id| Arc::new(Node::new(id, make_process(id)))).collect();
 
-        let always_valid_values = P::unasked();
+        let always_valid_values = P::implicit_values();
         let mut history = History::new(always_valid_values);
-        let initial_members = nodes[0].process.first_members().and_then(|text| text.parse::<Members>().ok());
+        let initial_members = nodes[0].process.initial_members().and_then(|text| text.parse::<Members>().ok());
         history.voters.initial_members =
             initial_members.filter(|members| members.voters() != setting.quorums.members());
         history.gives_up_votes = P::GIVES_UP_VOTES;

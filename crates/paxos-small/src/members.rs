@@ -89,7 +89,8 @@ impl<V: Value> Changing<V> {
     /// Proposes a client's command. It is rejected if this node can't propose now, or if it is a membership change that
     /// isn't allowed at the moment.
     fn on_command(&mut self, command: V, out: &mut Effects<V>) {
-        let is_valid = self.members.recognise(&command).is_none_or(|change| self.members.newest().may_propose(&change));
+        let is_valid =
+            self.members.parse_change(&command).is_none_or(|change| self.members.newest().may_propose(&change));
         let result = if is_valid { self.append(Entry::Command(command.clone()), out) } else { Err(Refusal::Busy) };
         if let Err(reason) = result {
             out.emit(Output::Refused { value: command, why: reason });

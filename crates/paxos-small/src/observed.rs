@@ -51,7 +51,7 @@ impl<V: Value> Observed for Replica<V> {
     }
 
     /// The values that can be chosen although no client has proposed them.
-    fn unasked() -> Vec<Entry<V>> {
+    fn implicit_values() -> Vec<Entry<V>> {
         vec![Entry::Noop]
     }
 
@@ -105,17 +105,17 @@ impl<V: Value> Observed for Changing<V> {
         request.read()
     }
 
-    fn unasked() -> Vec<Entry<V>> {
-        Replica::unasked()
+    fn implicit_values() -> Vec<Entry<V>> {
+        Replica::implicit_values()
     }
 
     /// The initial members, as text.
-    fn first_members(&self) -> Option<String> {
+    fn initial_members(&self) -> Option<String> {
         Some(self.members.first().members.to_string())
     }
 
     /// The membership change that `value` contains, if any, as text.
-    fn change_of_members(&self, value: &Entry<V>) -> Option<String> {
+    fn membership_change(&self, value: &Entry<V>) -> Option<String> {
         Some(self.members.change(value)?.to_string())
     }
 
@@ -128,7 +128,7 @@ impl<V: Value> Observed for Changing<V> {
     /// the checkers must see how much of the log is stored.
     fn memory_of(&self, first_slot: Slot, last_slot: Slot) -> Memory<Entry<V>> {
         let log = self.replica();
-        let first_missing = log.delivered.and_later().find(|slot| !log.chosen.contains_key(slot)).unwrap_or(Slot::END);
+        let first_missing = log.delivered.onwards().find(|slot| !log.chosen.contains_key(slot)).unwrap_or(Slot::END);
         Memory { from: first_missing, ..log.memory_of(first_slot.max(first_missing), last_slot) }
     }
 

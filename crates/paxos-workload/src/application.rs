@@ -13,7 +13,7 @@ use std::{any::type_name, panic::RefUnwindSafe, sync::Arc, time::Duration};
 use paxos_codec::decode;
 use paxos_kv::{
     Ask, Batch, Command, Custom, Failure, Found, Machine, NodePart, Operation, Outcome, Output, Program, Reply,
-    Request, SessionId, StateMachine, Survey, encoding_mistake,
+    Request, SessionId, StateMachine, Survey, round_trip_error,
 };
 use paxos_messages::{Bytes, Slot, multi::Entry};
 use paxos_process::{NodeId, NodeSet};
@@ -219,9 +219,9 @@ impl<M: StateMachine, P: NodePart<M>> Load<Node<M, P>> for ApplicationLoad<M> {
     }
 
     /// Called when all faults have ended.
-    fn mended(&mut self, now: Duration) {
+    fn on_faults_end(&mut self, now: Duration) {
         self.commands_per_version = 1; // the remaining upgrades must all fit into the recovery period
-        Load::<Node<M, P>>::mended(&mut self.clients, now);
+        Load::<Node<M, P>>::on_faults_end(&mut self.clients, now);
     }
 
     /// Whether the run may end, because a check has failed or the cluster has recovered on the newest version.
@@ -232,8 +232,8 @@ impl<M: StateMachine, P: NodePart<M>> Load<Node<M, P>> for ApplicationLoad<M> {
     }
 
     /// Returns the problem that the clients found, if any.
-    fn complaint(&mut self, world: &World<Node<M, P>>) -> Option<String> {
-        self.clients.complaint(world)
+    fn failure(&mut self, world: &World<Node<M, P>>) -> Option<String> {
+        self.clients.failure(world)
     }
 }
 
@@ -247,7 +247,7 @@ fn runs_newest_version<M: StateMachine, P: NodePart<M>>(node: &Node<M, P>) -> bo
 ///
 /// Panics if the request doesn't survive encoding and decoding.
 pub(crate) fn assert_decodable<T: Serialize + DeserializeOwned>(request: T, request_kind: &str, number: u64) -> T {
-    if let Some(error) = encoding_mistake(&request) {
+    if let Some(error) = round_trip_error(&request) {
         panic!("the {request_kind} generated from the number {number} is invalid: {error}");
     }
     request

@@ -255,7 +255,7 @@ impl<M: StateMachine, N: OwnNode<Machine = M>> Load<N> for CustomLoad<M> {
     }
 
     /// Called when all faults have ended. Sets the slot that the nodes must reach to count as recovered.
-    fn mended(&mut self, _: Duration) {
+    fn on_faults_end(&mut self, _: Duration) {
         self.recovery_target = self.fingerprints.last_key_value().map(|(applied, _)| Slot(applied.0 + RECOVERY_SLOTS));
     }
 
@@ -270,7 +270,7 @@ impl<M: StateMachine, N: OwnNode<Machine = M>> Load<N> for CustomLoad<M> {
     }
 
     /// Takes the first failure that the checks found, if any.
-    fn complaint(&mut self, _: &World<N>) -> Option<String> {
+    fn failure(&mut self, _: &World<N>) -> Option<String> {
         self.failure.take()
     }
 }

@@ -11,7 +11,7 @@ use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
 use paxos_sim::{
     Invariant, Setting,
-    timed::{Aim, Limits, Load, Storage, System},
+    timed::{Limits, Load, Storage, System, TargetedFault},
 };
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
@@ -52,7 +52,7 @@ pub struct Mix {
     /// Whether the replicas of a log each encode their snapshots differently. These snapshots also span several chunks.
     pub unlike: bool,
     /// Targeted faults, which strike at rare moments. If there are any, the workload targets its requests too.
-    pub aims: Vec<Aim>,
+    pub aims: Vec<TargetedFault>,
     /// Whether the run checks how long its outages last. This requires a leader-based log.
     pub judges_outages: bool,
 }
@@ -151,14 +151,14 @@ where
     }
 
     /// Returns the targeted faults.
-    fn aims(&self) -> &[Aim] {
+    fn aims(&self) -> &[TargetedFault] {
         &self.mix.aims
     }
 
     /// Whether timeouts adapt to measured delays. Adaptive timeouts grow longer and make elections rarer, so they are
     /// enabled only in the runs that test them.
     fn measures_delays(&self) -> bool {
-        self.mix.aims.contains(&Aim::DiskStall)
+        self.mix.aims.contains(&TargetedFault::DiskStall)
     }
 
     /// Returns the longest election timeout of any node, or `None` if the run doesn't check how long outages last.

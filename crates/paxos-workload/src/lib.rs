@@ -121,7 +121,7 @@ impl<M: StateMachine> Simulation<M> {
 
         // One program per version of `M`, newest first.
         let programs: Vec<_> = successors(Some(Program::of::<M>()), Program::earlier).collect();
-        if let Some(incompatibility) = programs[0].mistake() {
+        if let Some(incompatibility) = programs[0].incompatibility() {
             panic!("{incompatibility}");
         }
 

@@ -55,7 +55,7 @@ impl Operator {
     pub fn follow<P: Observed + Clone + Hash>(&mut self, world: &World<P>) {
         // Any node's process can decode a membership change.
         let process = world.process(NodeId(1));
-        if let (None, Some(initial_members)) = (&self.configuration, world.history().first_members()) {
+        if let (None, Some(initial_members)) = (&self.configuration, world.history().initial_members()) {
             self.configuration = Some(Configuration::first(initial_members.quorums, initial_members.window));
         }
 
@@ -64,7 +64,7 @@ impl Operator {
         let first_unscanned = learned.partition_point(|(slot, _)| slot.0 < self.next_slot);
         for (slot, value) in &learned[first_unscanned..] {
             self.next_slot = slot.0 + 1;
-            if let Some(change) = process.change_of_members(value).and_then(|text| text.parse::<Change>().ok())
+            if let Some(change) = process.membership_change(value).and_then(|text| text.parse::<Change>().ok())
                 && let Some(next_configuration) = configuration.after(*slot, &change)
             {
                 self.settled += u64::from(matches!(change, Change::Settle(_)));

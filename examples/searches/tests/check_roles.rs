@@ -99,7 +99,7 @@ const VERDICTS_WITHOUT_ARROWS: &[&str] =
 #[rustfmt::skip]
 const HARMLESS_EDITS: &[[&str; 5]] = &[
     ["basic", "paxos-proposer/src/single.rs", "self.opened.max(self.outbid), self.id", "self.opened, self.id", ""],
-    ["multi", "paxos-acceptor/src/multi/pages.rs", "PAGE: usize = 8", "PAGE: usize = 1", ""],
+    ["multi", "paxos-acceptor/src/multi/pages.rs", "VOTES_PER_REPLY: usize = 8", "VOTES_PER_REPLY: usize = 1", ""],
     // The leader runs phase 1 again instead of retransmitting a proposal.
     ["small", "paxos-small/src/replica.rs", "Event::Timeout(Timer::Heartbeat) =>",
         "Event::Timeout(Timer::Heartbeat) if self.lead.as_ref().is_some_and(|lead| !lead.open.is_empty()) => \

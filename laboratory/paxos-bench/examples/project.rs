@@ -68,7 +68,7 @@ impl Process for BatchingNode {
         };
 
         // The node's messages, records and timers go straight into `out`. Only its outputs need translating.
-        for output in out.inside(|out| self.0.step(event, out)) {
+        for output in out.nested(|out| self.0.step(event, out)) {
             match output {
                 Output::Chosen { slot, value: Entry::Command(command) } => {
                     let batch = decode_long(Adapter::bytes(&command)).expect("the node delivers a proposed command");

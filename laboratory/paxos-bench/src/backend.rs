@@ -171,9 +171,8 @@ impl Contender {
         options.log.window = options.log.window.max(pipeline as u64);
 
         match self.kind {
-            Kind::Catalogued => {
-                enter(self.protocol.world(), &options, launcher).expect("the catalogue has a store on each protocol")
-            }
+            Kind::Catalogued => enter(self.protocol.script_name(), &options, launcher)
+                .expect("the catalogue has a store on each protocol"),
             Kind::Buggy(bug) => launcher.store(|id, quorums| {
                 let replica = paxos_multi::Replica::new(id, quorums, options.log).leased(options.leases);
                 BuggyNode::new(Service::new(replica, store_options).tuned(Tuning::NONE), bug)

@@ -126,7 +126,7 @@ impl fmt::Display for Encoded {
 }
 
 impl Heartbeat for Encoded {
-    fn sign_of_life(&self, _: NodeId) -> Option<(Ballot, Slot)> {
+    fn chosen_report(&self, _: NodeId) -> Option<(Ballot, Slot)> {
         None
     }
 }

@@ -33,7 +33,7 @@ use paxos_catalogue::Protocol;
 use paxos_kv::{Ask, Reply, Status, client::Config};
 use paxos_messages::Slot;
 use paxos_process::{NodeId, NodeSet};
-use paxos_sim::timed::Agenda;
+use paxos_sim::timed::EventQueue;
 
 use self::connections::Connections;
 use crate::{
@@ -133,7 +133,7 @@ fn run_on_cluster(
         started_at: Instant::now(),
         clients: Clients::new(setting, protocol.has_leader(), seed),
         protocol,
-        agenda: Agenda::new(),
+        agenda: EventQueue::new(),
         response_counts: BTreeMap::new(),
         baseline_client_cpu_time: None,
         work_before_crash: vec![Ok(NO_WORK); setting.nodes.len()],
@@ -159,7 +159,7 @@ struct RealRunner<'a> {
     retry_delay: Time,
     started_at: Instant,
     clients: Clients,
-    agenda: Agenda<StepEvent>,
+    agenda: EventQueue<StepEvent>,
     /// The number of responses from each node since the measurement started.
     response_counts: BTreeMap<NodeId, u64>,
     /// The clients' CPU time at the start of the measurement.

@@ -192,8 +192,8 @@ impl<P: Playable> Cluster<P::Decree> for TypedCluster<P> {
     }
 
     fn has_no_requests(&self) -> bool {
-        // `wanted` lists the requested values, plus the `unasked` ones that need no request, such as a no-op.
-        self.world.history().wanted().len() == P::unasked().len()
+        // `wanted` lists the requested values, plus the `implicit_values` ones that need no request, such as a no-op.
+        self.world.history().wanted().len() == P::implicit_values().len()
     }
 
     fn obstacle(&self, choice: &UntypedChoice) -> Option<String> {

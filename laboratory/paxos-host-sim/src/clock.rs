@@ -14,14 +14,14 @@ use std::{
     time::Duration,
 };
 
-use paxos_sim::timed::Agenda;
+use paxos_sim::timed::EventQueue;
 
 /// The virtual time and the tasks of one run.
 #[derive(Default)]
 pub(crate) struct Clock {
     now: Cell<Duration>,
     /// The scheduled wake-ups, ordered by time.
-    agenda: RefCell<Agenda<TaskId>>,
+    agenda: RefCell<EventQueue<TaskId>>,
     /// The future of each task, or `None` if the task has finished or is currently being polled.
     tasks: RefCell<Vec<Option<TaskFuture>>>,
     current_task: Cell<TaskId>,

@@ -104,7 +104,7 @@ impl<'a> Incarnation<'a> {
             expects_data,
             protocol: String::new(),
             has_leader: true,
-            can_recover: world.setup.protocol.recalls(),
+            can_recover: world.setup.protocol.recovers_lost_disk(),
         };
 
         let disk_state = start::DiskState {

@@ -9,7 +9,9 @@ use paxos_host::start::data::Records;
 use paxos_kv::{Output, Request, Store};
 use paxos_members::{Configuration, Report};
 use paxos_messages::{Slot, Timed as _, Timeouts};
-use paxos_process::{Effects, Environment, Event, MissingPast, NodeId, NodeSet, Outgoing, Past, QUIET, TimerOp, turn};
+use paxos_process::{
+    Effects, Environment, Event, MAX_SYNC_DELAY, MissingPast, NodeId, NodeSet, Outgoing, Past, TimerOp, turn,
+};
 use paxos_quorums::Quorums;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -109,7 +111,7 @@ pub(crate) struct ReplicaBuilder<'a> {
 
 impl ReplicaBuilder<'_> {
     pub(crate) fn build(self, setup: &Setup) -> Box<dyn Replica> {
-        enter_with::<Store, _, _>(setup.protocol.world(), &setup.options, self).expect("the protocol has a log")
+        enter_with::<Store, _, _>(setup.protocol.script_name(), &setup.options, self).expect("the protocol has a log")
     }
 }
 
@@ -171,9 +173,9 @@ impl<R: StoreNode> Replica for TypedReplica<R> {
     fn turn(&mut self, events: Vec<Event<Packet, Infallible, Request>>, now: Duration, log: &mut Log) -> TurnEffects {
         let Self { process, timers, rng, last_turn_at, has_slow_disk, slow_sync } = self;
 
-        // A node that has been idle for `QUIET` has synced the records that no vote was waiting for.
+        // A node that has been idle for `MAX_SYNC_DELAY` has synced the records that no vote was waiting for.
         let previous_turn_at = mem::replace(last_turn_at, now);
-        if now >= previous_turn_at + QUIET && slow_sync.is_none() {
+        if now >= previous_turn_at + MAX_SYNC_DELAY && slow_sync.is_none() {
             log.synced_len = log.records.len();
         }
 

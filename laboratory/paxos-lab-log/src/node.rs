@@ -10,7 +10,7 @@ mod reads;
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use paxos_members::Function;
+use paxos_members::Opaque;
 use paxos_messages::{
     Ballot, Slot,
     multi::{self, Timer},
@@ -31,7 +31,7 @@ type LogOutput = multi::Output<Command>;
 pub struct Node {
     id: NodeId,
     cluster: Cluster,
-    rules: Function<Arc<Rules>>,
+    rules: Opaque<Arc<Rules>>,
     /// The state that the lab 7 rules keep.
     acceptor_state: State,
     /// The highest promised ballot, as recorded on disk.
@@ -93,7 +93,7 @@ impl Node {
             delivered_below: Slot(0),
             client_table: rules.table.clone(),
             text: String::new(),
-            rules: Function(Arc::new(rules)),
+            rules: Opaque(Arc::new(rules)),
         }
     }
 

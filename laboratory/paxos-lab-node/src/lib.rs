@@ -22,7 +22,7 @@ use std::{
 
 use paxos_lab_log::{Cluster, Rules};
 use paxos_messages::{Timed, Timeouts, multi::Timer};
-use paxos_node::{Carried, Config, Durations, Identity, Node, Store};
+use paxos_node::{Config, Durations, Identity, Node, Store, TokenCarrying};
 use paxos_process::{NodeId, NodeSet, Process};
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -128,7 +128,7 @@ fn serve<P: TextService>(
         listen: peers.remove(&id).ok_or("no address was given for this node")?,
         peers,
         durations,
-        answers: Carried::new(|token, request: String| (token, request), Some),
+        answers: TokenCarrying::new(|token, request: String| (token, request), Some),
         key: None,
         seed: process::id().into(),
         delay: Duration::ZERO,

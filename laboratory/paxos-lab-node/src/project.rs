@@ -50,7 +50,7 @@ impl Process for Service {
             }
         };
 
-        let log_outputs = out.inside(|out| self.log.step(event, out));
+        let log_outputs = out.nested(|out| self.log.step(event, out));
         for output in log_outputs {
             if let Output::Chosen { value: Entry::Command(command), .. } = output {
                 let command = String::from_utf8_lossy(Adapter::bytes(&command));

@@ -45,7 +45,7 @@ impl Process for Service {
             },
         };
 
-        for output in out.inside(|out| self.log.step(event, out)) {
+        for output in out.nested(|out| self.log.step(event, out)) {
             self.respond(output, out);
         }
     }

@@ -159,7 +159,7 @@ impl Load<Node> for Clients {
         }
     }
 
-    fn mended(&mut self, _: Duration) {
+    fn on_faults_end(&mut self, _: Duration) {
         self.is_healed = true;
     }
 

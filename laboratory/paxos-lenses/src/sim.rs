@@ -120,7 +120,7 @@ fn simulate_log(flags: &Log, protocol: Protocol) -> anyhow::Result<ExitCode> {
         crashes: 30,
         may_crash: NodeSet::first(options.nodes),
         // Allow one lost disk, but only if the protocol can recover from it.
-        losses: protocol.recalls().into(),
+        losses: protocol.recovers_lost_disk().into(),
         cuts: 300,
         ..Bounds::requests((0..flags.commands).map(proposal).collect())
     };

@@ -134,7 +134,7 @@ fn select_faults_and_features(flags: &Torture, seed: u64) -> (Plan, Combination)
     let default_snapshots = if is_off_by_default { Some(false) } else { None };
     let features = Features { snapshots: flags.features.snapshots.or(default_snapshots), ..flags.features };
 
-    let recovers_lost_disks = protocol.recalls() && plan.loses_disks();
+    let recovers_lost_disks = protocol.recovers_lost_disk() && plan.loses_disks();
     let combination = Combination::new(seed, protocol, flags.nodes, &features, recovers_lost_disks);
     (plan, combination)
 }

@@ -147,16 +147,16 @@ where
         R::read(request.borrow())
     }
 
-    fn unasked() -> Vec<R::Decree> {
-        R::unasked()
+    fn implicit_values() -> Vec<R::Decree> {
+        R::implicit_values()
     }
 
-    fn first_members(&self) -> Option<String> {
-        self.replica.first_members()
+    fn initial_members(&self) -> Option<String> {
+        self.replica.initial_members()
     }
 
-    fn change_of_members(&self, value: &R::Decree) -> Option<String> {
-        self.replica.change_of_members(value)
+    fn membership_change(&self, value: &R::Decree) -> Option<String> {
+        self.replica.membership_change(value)
     }
 
     fn without_memory(&self, incarnation: u64) -> Option<Self> {
@@ -171,8 +171,8 @@ where
         self.replica.memory_of(first, last)
     }
 
-    fn is_searched(timer: R::Timer) -> bool {
-        R::is_searched(timer)
+    fn may_fire_in_search(timer: R::Timer) -> bool {
+        R::may_fire_in_search(timer)
     }
 
     fn phase(message: &R::Message) -> Phase {

@@ -97,16 +97,16 @@ where
         assert_same(R::read(request), W::read(request))
     }
 
-    fn unasked() -> Vec<R::Decree> {
-        assert_same(R::unasked(), W::unasked())
+    fn implicit_values() -> Vec<R::Decree> {
+        assert_same(R::implicit_values(), W::implicit_values())
     }
 
-    fn first_members(&self) -> Option<String> {
-        assert_same(self.reference.first_members(), self.mutant.first_members())
+    fn initial_members(&self) -> Option<String> {
+        assert_same(self.reference.initial_members(), self.mutant.initial_members())
     }
 
-    fn change_of_members(&self, value: &R::Decree) -> Option<String> {
-        assert_same(self.reference.change_of_members(value), self.mutant.change_of_members(value))
+    fn membership_change(&self, value: &R::Decree) -> Option<String> {
+        assert_same(self.reference.membership_change(value), self.mutant.membership_change(value))
     }
 
     fn without_memory(&self, incarnation: u64) -> Option<Self> {
@@ -121,8 +121,8 @@ where
         self.reference.memory_of(first, last)
     }
 
-    fn is_searched(timer: R::Timer) -> bool {
-        R::is_searched(timer)
+    fn may_fire_in_search(timer: R::Timer) -> bool {
+        R::may_fire_in_search(timer)
     }
 
     fn phase(message: &R::Message) -> Phase {

@@ -48,7 +48,7 @@ pub fn board(header_text: &str) -> Result<Box<dyn Board>, String> {
 
     // The name selects either a protocol or a key-value store that runs on top of one.
     let Some((entry, is_store)) = find(&header.protocol) else {
-        let names = ENTRIES.iter().map(|entry| entry.name).chain(Protocol::ALL.map(Protocol::world));
+        let names = ENTRIES.iter().map(|entry| entry.name).chain(Protocol::ALL.map(Protocol::script_name));
         let expected = names.chain([LAB_PROTOCOL]).collect::<Vec<_>>().join(", ");
         return Err(format!("invalid protocol {:?}: expected one of {expected}", header.protocol));
     };

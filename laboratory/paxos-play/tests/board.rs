@@ -339,7 +339,7 @@ fn a_search_finds_the_bug_or_explains_why_it_cannot() {
 
 #[test]
 fn every_protocol_and_store_can_be_searched() {
-    let names = ENTRIES.iter().map(|entry| entry.name).chain(Protocol::ALL.map(Protocol::world));
+    let names = ENTRIES.iter().map(|entry| entry.name).chain(Protocol::ALL.map(Protocol::script_name));
     for name in names {
         let result = search(name, None, 2, &|| true).unwrap_or_else(|error| panic!("{name}: {error}"));
         assert!(result.states > 1 && result.script.is_none(), "{name}: {result:?}");

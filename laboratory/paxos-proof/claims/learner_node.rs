@@ -67,7 +67,7 @@ impl<V: Value> Replica<V> {
         } else if either() {
             any(|is_on: bool| self.learner = self.learner.clone().with_loss_detection(is_on));
         } else if either() {
-            any(|slot: Slot| self.learner.learned_by_all(slot));
+            any(|slot: Slot| self.learner.note_learned_by_all(slot));
         } else if either() {
             any(|slot: Slot| self.learner.note_chosen_below(slot));
         } else if either() {
@@ -75,7 +75,7 @@ impl<V: Value> Replica<V> {
         } else if either() {
             any(|whom: NodeSet| self.learner.fetch_again(whom, out));
         } else if either() {
-            any(|from: NodeId| self.learner.turn_page(from, out));
+            any(|from: NodeId| self.learner.continue_fetch(from, out));
         } else if either() {
             any(|to: NodeId, from: Slot, partial: Option<(Slot, u64)>| {
                 self.learner.answer_fetch(to, from, partial, |_| any(|members: Option<Bytes>| members), out);
@@ -90,13 +90,13 @@ impl<V: Value> Replica<V> {
     fn report(&mut self, slot: Slot, ballot: Ballot, from: NodeId, value: Entry<V>, out: &mut Effects<V>) {
         any(|proposals: Proposals<V>, slots: Range<Slot>, is_written: bool| {
             if either() && (slot != SLOT || proposed(ballot, value)) {
-                self.learner.proposal(slot, ballot, value, is_written);
+                self.learner.on_proposal(slot, ballot, value, is_written);
             } else if either() && are_proposed(proposals) {
-                self.learner.proposals(proposals, is_written);
+                self.learner.on_proposals(proposals, is_written);
             } else if either() && (slot != SLOT || voted(from, ballot)) {
-                self.learner.vote(from, slot, ballot, out);
+                self.learner.on_vote(from, slot, ballot, out);
             } else if either() && (SLOT < slots.start || slots.end <= SLOT || voted(from, ballot)) {
-                self.learner.votes(from, slots, ballot, out);
+                self.learner.on_votes(from, slots, ballot, out);
             } else if either() && (slot <= SLOT || marked(ballot)) {
                 self.learner.mark_chosen_below(ballot, slot, out);
             } else if slot != SLOT || is_confirmed(value) {

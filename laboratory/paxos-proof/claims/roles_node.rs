@@ -54,15 +54,15 @@ impl<V: Value> Replica<V> {
         } else if either() {
             any(|ballot: Option<Ballot>| self.proposer.heard_of(ballot));
         } else if either() {
-            any(|needed: NodeSet| self.proposer.open(needed, out));
+            any(|needed: NodeSet| self.proposer.start_election(needed, out));
         } else if either() {
             self.proposer.ask_again(out);
         } else if either() {
             self.proposer.stop();
         } else if either() {
-            any(|nodes: NodeSet| self.proposer.spare(nodes));
+            any(|nodes: NodeSet| self.proposer.skip_acceptors(nodes));
         } else if either() {
-            self.proposer.again(|_| any(|voters: NodeSet| voters), out);
+            self.proposer.retransmit_overdue(|_| any(|voters: NodeSet| voters), out);
         } else if either() {
             self.proposer.retransmit_lost(|_| any(|voters: NodeSet| voters), out);
         } else if either() {

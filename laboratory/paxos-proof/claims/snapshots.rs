@@ -28,7 +28,7 @@ impl Snapshots {
         any(|slot: Slot| slot)
     }
 
-    fn learned_by_all(&mut self, _: Slot) {}
+    fn note_learned_by_all(&mut self, _: Slot) {}
 
-    fn read_log(&mut self, _: Slot) {}
+    fn note_log_fetch(&mut self, _: Slot) {}
 }

@@ -26,17 +26,17 @@ fn has_value_record(v: Entry<V>) -> bool {
 // `#[before]` declares a method's precondition. The method is proved once, for all arguments that satisfy it, and every
 // caller must prove that its arguments do.
 
-#[before(Learner::proposal)]
+#[before(Learner::on_proposal)]
 fn ProposalIsTrue(slot: Slot, ballot: Ballot, value: Entry<V>, _: bool) -> bool {
     slot != SLOT || proposed(ballot, value)
 }
 
-#[before(Learner::proposals)]
+#[before(Learner::on_proposals)]
 fn ProposalsAreTrue(proposals: Proposals<V>, _: bool) -> bool {
     are_proposed(proposals)
 }
 
-#[before(Learner::votes)]
+#[before(Learner::on_votes)]
 fn VotesAreTrue(from: NodeId, slots: Range<Slot>, ballot: Ballot) -> bool {
     SLOT < slots.start || slots.end <= SLOT || voted(from, ballot)
 }

@@ -297,7 +297,7 @@ fn Bookkeeping(node: Node) -> bool {
         && memory.proposer.opened.is_none_or(|b| b.node == id)
         && while_leading(node, |lead, _| chosen <= lead.next)
         && while_leading(node, |lead, _| chosen <= SLOT || lead.proposed.get(SLOT).is_none())
-        && all(|s: Slot| while_leading(node, |lead, _| lead.recovered.get(s).is_none() || lead.next <= s && s < lead.serves_from))
+        && all(|s: Slot| while_leading(node, |lead, _| lead.recovered.get(s).is_none() || lead.next <= s && s < lead.first_free_slot))
         && disk.proposer.id == id
         && disk.proposer.opened.is_none_or(|b| b.node == id)
         && matches!(disk.proposer.stage, Stage::Idle)

@@ -72,7 +72,7 @@ pub const WRONG_RULES: &[WrongRule] = &[
         "refuse(from, ballot, promised, Phase::Decide, out);\n            return false;", "refuse(from, ballot, promised, Phase::Decide, out);"),
     roles("joined-not-synced", "VotesAreRemembered", ACCEPTOR_JOINED, "out.send_after_sync(", "out.send("),
     roles("joined-not-replayed", "VotesAreRemembered", MULTI_ACCEPTOR, "self.votes.insert_all(proposals.slots().start, proposals.votes());", ""),
-    roles("full-page-is-last", "PagesTellTheTruth", ACCEPTOR_PAGES, "sent == PAGE {\n            return page(from, Until::Ask(slot)",
+    roles("full-page-is-last", "PagesTellTheTruth", ACCEPTOR_PAGES, "sent == VOTES_PER_REPLY {\n            return page(from, Until::Ask(slot)",
         "sent == 1 { return page(from, Until::End"),
     roles("ask-completes", "GapFollowsPages", PROPOSER_ELECTION, "Some(Until::End) => self.gap", "Some(Until::End | Until::Ask(_)) => self.gap"),
     roles("first-vote", "HighestSoFar", PROPOSER_ELECTION, "is_none_or(|other| other.ballot < vote.ballot)", "is_none()"),
@@ -93,7 +93,7 @@ pub const WRONG_RULES: &[WrongRule] = &[
     learner("over-a-gap", "DeliveredInOrder", LEARNER_OPEN_SLOTS, "*first == learned", "*first >= learned"),
     learner("record-above-mark", "RecordsAreTrue", LEARNER_VOTES, "upto.min(self.learned())", "self.learned()"),
     learner("replay-trusts-votes", "ValueIsTrue", MULTI_LEARNER,
-        "self.proposal(slot, ballot, value, true)", "self.learn_chosen(slot, value, out)"),
+        "self.on_proposal(slot, ballot, value, true)", "self.learn_chosen(slot, value, out)"),
 ];
 
 const fn basic(

@@ -7,7 +7,7 @@ use paxos_messages::Tuning;
 use paxos_mutants::Mutant;
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::{Quorums, Rule};
-use paxos_sim::timed::{Aim, Kind};
+use paxos_sim::timed::{Kind, TargetedFault};
 use rand::{RngExt, SeedableRng, seq::IndexedRandom};
 use rand_chacha::ChaCha8Rng;
 
@@ -42,7 +42,7 @@ pub struct Faults {
     /// The faults that strike at random times.
     pub kinds: Vec<Kind>,
     /// The targeted faults, which strike at specific rare moments.
-    pub aims: Vec<Aim>,
+    pub aims: Vec<TargetedFault>,
 }
 
 impl Combination {

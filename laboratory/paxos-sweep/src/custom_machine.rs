@@ -6,7 +6,8 @@ mod rolling_upgrade;
 use std::{cell::Cell, rc::Rc};
 
 use paxos_kv::{
-    Batch, Comparable, Custom, Fold, Options, Output, Request, Service, StateMachine, Timer, Upgrade, members::Function,
+    Batch, Comparable, Custom, DigestHasher, Options, Output, Request, Service, StateMachine, Timer, Upgrade,
+    members::Opaque,
 };
 use paxos_messages::{Fact, Memory, Observed, Phase, Slot, Tunable};
 use paxos_models::simulated::{Example, OwnNode};
@@ -94,8 +95,8 @@ impl Example for DigitsV2 {
 pub(crate) struct UpgradableNode {
     service: VersionedService,
     /// Whether the new version is installed. Clones share this flag, because an installed program survives crashes and
-    /// lost disks. `Function` excludes the flag from comparisons and hashes.
-    is_upgraded: Function<Rc<Cell<bool>>>,
+    /// lost disks. `Opaque` excludes the flag from comparisons and hashes.
+    is_upgraded: Opaque<Rc<Cell<bool>>>,
 }
 
 type ServiceV1 = Service<Replica<Batch>, Custom<DigitsV1>>;
@@ -121,7 +122,7 @@ impl UpgradableNode {
     pub(crate) fn new(replica: Replica<Batch>, options: Options, is_upgraded: bool) -> Self {
         let tuning = replica.tuning();
         let service = VersionedService::V1(Service::of(replica, options).changeable().tuned(tuning));
-        Self { service, is_upgraded: Function(Rc::new(Cell::new(is_upgraded))) }
+        Self { service, is_upgraded: Opaque(Rc::new(Cell::new(is_upgraded))) }
     }
 
     const fn replica(&self) -> &Replica<Batch> {
@@ -129,13 +130,13 @@ impl UpgradableNode {
     }
 
     fn is_upgrade_installed(&self) -> bool {
-        let Function(flag) = &self.is_upgraded;
+        let Opaque(flag) = &self.is_upgraded;
         flag.get()
     }
 
     /// Installs version 2, or version 1 if `is_upgraded` is false. It takes effect when the node next starts.
     fn install_program(&self, is_upgraded: bool) {
-        let Function(flag) = &self.is_upgraded;
+        let Opaque(flag) = &self.is_upgraded;
         flag.set(is_upgraded);
     }
 
@@ -167,7 +168,7 @@ impl OwnNode for UpgradableNode {
     fn fingerprint(&self) -> u64 {
         let machine = self.machine();
         let content_hash = machine.content().and_then(|compute_hash| compute_hash()).expect("the state can be encoded");
-        Fold::new().word(machine.digest()).word(machine.version().into()).word(content_hash).finish()
+        DigestHasher::new().word(machine.digest()).word(machine.version().into()).word(content_hash).finish()
     }
 }
 
@@ -245,8 +246,8 @@ impl Observed for UpgradableNode {
         ServiceV1::wanted(request)
     }
 
-    fn unasked() -> Vec<Self::Decree> {
-        ServiceV1::unasked()
+    fn implicit_values() -> Vec<Self::Decree> {
+        ServiceV1::implicit_values()
     }
 
     fn without_memory(&self, incarnation: u64) -> Option<Self> {
@@ -256,12 +257,12 @@ impl Observed for UpgradableNode {
         })
     }
 
-    fn first_members(&self) -> Option<String> {
-        self.replica().first_members()
+    fn initial_members(&self) -> Option<String> {
+        self.replica().initial_members()
     }
 
-    fn change_of_members(&self, value: &Self::Decree) -> Option<String> {
-        self.replica().change_of_members(value)
+    fn membership_change(&self, value: &Self::Decree) -> Option<String> {
+        self.replica().membership_change(value)
     }
 
     fn memory(&self) -> Memory<Self::Decree> {

@@ -7,7 +7,7 @@ use paxos_catalogue::{Options, Protocol};
 use paxos_host_sim::{FAULTS, Mutant, Setup, simulate};
 use paxos_sim::{
     Header,
-    timed::{Aim, Conditions, Counts, Violation},
+    timed::{Conditions, Counts, TargetedFault, Violation},
 };
 use rand::RngExt;
 
@@ -45,8 +45,8 @@ impl Simulation for HostSimulation<'_> {
             initial_members: combination.quorums(),
             spare_members: combination.spare,
             faults: conditions.faults(),
-            has_old_copies: combination.faults.aims.contains(&Aim::OldCopy),
-            has_slow_disks: combination.faults.aims.contains(&Aim::PowerCut),
+            has_old_copies: combination.faults.aims.contains(&TargetedFault::OldCopy),
+            has_slow_disks: combination.faults.aims.contains(&TargetedFault::PowerCut),
             has_operator_mistakes: combination.has_feature(Feature::Slips),
             has_other_clusters: combination.has_feature(Feature::Clusters),
             fault_period: Duration::from_nanos(conditions.lasting),

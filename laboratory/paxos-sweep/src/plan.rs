@@ -8,7 +8,7 @@ use std::time::Duration;
 use paxos_host_sim::FAULTS;
 use paxos_messages::Tuning;
 use paxos_mutants::Mutant;
-use paxos_sim::timed::{Aim, Kind};
+use paxos_sim::timed::{Kind, TargetedFault};
 use rand::{RngExt, seq::IndexedRandom};
 
 use crate::{
@@ -53,7 +53,7 @@ impl Plan {
         }
 
         if self.protocol.as_deref() == Some("small")
-            && self.faults.iter().any(|faults| faults.aims.contains(&Aim::OldCopy))
+            && self.faults.iter().any(|faults| faults.aims.contains(&TargetedFault::OldCopy))
         {
             return Err("cannot use --faults old-copy: paxos-small can't detect an outdated copy of a disk".to_owned());
         }
@@ -167,7 +167,7 @@ impl Plan {
 
         let mut faults = self.pick_faults(seed, focus);
         if protocol == "small" {
-            faults.aims.retain(|aim| *aim != Aim::OldCopy);
+            faults.aims.retain(|aim| *aim != TargetedFault::OldCopy);
         }
         if is_host(&protocol) {
             faults.kinds.retain(|kind| FAULTS.contains(kind));
@@ -188,10 +188,10 @@ impl Plan {
 
     /// Picks the targeted faults, and the kinds of random faults from which
     /// [`Conditions::swarm`](paxos_sim::timed::Conditions::swarm) later selects.
-    fn pick_faults(&self, seed: u64, focus: Option<Aim>) -> Faults {
+    fn pick_faults(&self, seed: u64, focus: Option<TargetedFault>) -> Faults {
         let mut rng = rng_stream(seed, RandomPart::Faults);
         let aim_probability = if focus.is_some() { 0.1 } else { 0.3 };
-        let mut aims = Aim::ALL.to_vec();
+        let mut aims = TargetedFault::ALL.to_vec();
         aims.retain(|aim| (rng.random_bool(aim_probability) && self.allows_aim(*aim)) || focus == Some(*aim));
 
         if let Some(allowed) = &self.faults {
@@ -226,13 +226,13 @@ impl Plan {
     /// Whether the plan's mutant, if any, can run with this targeted fault. A mutant from `paxos-mutants` doesn't
     /// report what its replica has stored, so it can't detect an old copy of a disk. With disk stalls,
     /// [`SweepMutant::X2`] would lengthen all timers, which is a different bug.
-    fn allows_aim(&self, aim: Aim) -> bool {
+    fn allows_aim(&self, aim: TargetedFault) -> bool {
         if self.mutant.as_deref() == Some("X2") {
-            return aim != Aim::DiskStall;
+            return aim != TargetedFault::DiskStall;
         }
 
         let mutant = self.mutant.as_deref().and_then(|name| name.parse::<Mutant>().ok());
-        mutant.is_none_or(|mutant| mutant.tuning() != Tuning::NONE && aim != Aim::OldCopy)
+        mutant.is_none_or(|mutant| mutant.tuning() != Tuning::NONE && aim != TargetedFault::OldCopy)
     }
 
     /// Whether the plan runs a mutant from `paxos-mutants`, as opposed to the correct code or a [`SweepMutant`].
@@ -247,12 +247,12 @@ fn is_host(protocol: &str) -> bool {
 
 /// Returns the probability that a seed with this `focus` enables `feature`. A targeted fault is wasted unless the
 /// features that it targets are enabled.
-const fn feature_probability(feature: Feature, focus: Option<Aim>) -> f64 {
+const fn feature_probability(feature: Feature, focus: Option<TargetedFault>) -> f64 {
     match (feature, focus) {
         (Feature::Snapshots, _)
-        | (Feature::Leases, Some(Aim::Away | Aim::Stall))
-        | (Feature::Members, Some(Aim::Away))
-        | (Feature::Uneven, Some(Aim::Stall)) => 0.8,
+        | (Feature::Leases, Some(TargetedFault::Away | TargetedFault::Stall))
+        | (Feature::Members, Some(TargetedFault::Away))
+        | (Feature::Uneven, Some(TargetedFault::Stall)) => 0.8,
         (Feature::Members | Feature::Uneven, Some(_)) => 0.3,
         _ => 0.5,
     }
@@ -260,7 +260,14 @@ const fn feature_probability(feature: Feature, focus: Option<Aim>) -> f64 {
 
 /// The targeted faults that a seed can focus on, where `None` means no focus. These faults need the cluster to keep
 /// working until they strike, so a focused seed has only a few other faults.
-const FOCUS_CHOICES: [Option<Aim>; 7] =
-    [None, None, None, Some(Aim::Away), Some(Aim::Stall), Some(Aim::HeldAnswers), Some(Aim::DiskStall)];
+const FOCUS_CHOICES: [Option<TargetedFault>; 7] = [
+    None,
+    None,
+    None,
+    Some(TargetedFault::Away),
+    Some(TargetedFault::Stall),
+    Some(TargetedFault::HeldAnswers),
+    Some(TargetedFault::DiskStall),
+];
 /// The targeted faults that the host simulation supports.
-const HOST_AIMS: [Aim; 2] = [Aim::OldCopy, Aim::PowerCut];
+const HOST_AIMS: [TargetedFault; 2] = [TargetedFault::OldCopy, TargetedFault::PowerCut];

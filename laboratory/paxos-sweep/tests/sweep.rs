@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, ops::Range};
 
 use paxos_sim::{
     Invariant,
-    timed::{Aim, Kind, Violation},
+    timed::{Kind, TargetedFault, Violation},
 };
 use paxos_sweep::{BEYOND_A_LIMIT, Combination, ExtraOutputs, Faults, Feature, Plan, SERVICES, SweepMutant};
 
@@ -40,7 +40,7 @@ fn assert_sweep_passes(protocol: Option<&str>) -> BTreeMap<&'static str, u64> {
         let outcome = combination.run(ExtraOutputs::default());
         assert_eq!(outcome.violation, None, "cargo paxos sweep {}", combination.flags());
 
-        let aim_counts = Aim::ALL.iter().map(|aim| (aim.name(), outcome.counts.of_aim(*aim)));
+        let aim_counts = TargetedFault::ALL.iter().map(|aim| (aim.name(), outcome.counts.of_aim(*aim)));
         for (name, count) in aim_counts.chain(outcome.tally) {
             *event_counts.entry(name).or_default() += count;
         }
@@ -52,7 +52,7 @@ fn assert_sweep_passes(protocol: Option<&str>) -> BTreeMap<&'static str, u64> {
 fn a_sweep_of_all_services_passes_and_covers_every_feature() {
     let event_counts = assert_sweep_passes(None);
 
-    let aim_names = Aim::ALL.iter().map(|aim| aim.name());
+    let aim_names = TargetedFault::ALL.iter().map(|aim| aim.name());
     let feature_names = Feature::ALL.map(Feature::counter_name);
     for name in aim_names.chain(feature_names).chain(["changes of the voters"]) {
         assert!(event_counts[name] > 0, "no {name}");
@@ -73,15 +73,15 @@ fn the_mutated_services_pass_without_their_mutants() {
 #[test]
 fn each_service_survives_a_power_cut_during_a_sync() {
     for (protocol, _) in SERVICES {
-        let faults = Some(Faults { kinds: vec![Kind::Crashed, Kind::AllCrashed], aims: vec![Aim::PowerCut] });
+        let faults = Some(Faults { kinds: vec![Kind::Crashed, Kind::AllCrashed], aims: vec![TargetedFault::PowerCut] });
         let plan = Plan { protocol: Some(protocol.to_owned()), faults, ..Plan::default() };
         let runs = (0..300).map(|seed| plan.combination_for(seed)).filter(|run| !run.faults.aims.is_empty());
 
         let passes_with_power_cut = |run: &Combination| {
             let outcome = run.run(ExtraOutputs::default());
             assert_eq!(outcome.violation, None, "cargo paxos sweep {}", run.flags());
-            outcome.counts.of_aim(Aim::PowerCut) > 0
-                || outcome.tally.iter().any(|(name, _)| *name == Aim::PowerCut.name())
+            outcome.counts.of_aim(TargetedFault::PowerCut) > 0
+                || outcome.tally.iter().any(|(name, _)| *name == TargetedFault::PowerCut.name())
         };
 
         let required_runs = if is_full_run() { 3 } else { 1 };
@@ -165,7 +165,7 @@ fn detects_a_message_that_overtakes_an_overdue_lease_timer() {
 fn detects_a_node_that_runs_on_an_old_copy_of_its_disk() {
     let (run, violation) = first_failure(SweepMutant::X3);
     assert_eq!(violation, Violation::Invariant(Invariant::DurableBeforeVote));
-    assert!(run.shrunk(&violation, &mut || true).faults.aims.contains(&Aim::OldCopy));
+    assert!(run.shrunk(&violation, &mut || true).faults.aims.contains(&TargetedFault::OldCopy));
 }
 
 #[test]
@@ -202,7 +202,7 @@ fn detects_a_long_outage() {
 #[test]
 fn stalled_disks_cost_at_most_an_ordinary_election() {
     for protocol in ["multi", "raft"] {
-        let faults = Some(Faults { kinds: Vec::new(), aims: vec![Aim::DiskStall] });
+        let faults = Some(Faults { kinds: Vec::new(), aims: vec![TargetedFault::DiskStall] });
         let plan = Plan { protocol: Some(protocol.to_owned()), faults, ..Plan::default() };
         let runs = (0..).map(|seed| plan.combination_for(seed)).filter(|run| !run.faults.aims.is_empty());
 
@@ -217,7 +217,7 @@ fn stalled_disks_cost_at_most_an_ordinary_election() {
 fn a_node_does_not_mistake_its_own_pause_for_a_slow_leader() {
     let run = Plan { protocol: Some("raft".to_owned()), ..Plan::default() }.combination_for(695);
 
-    assert_eq!(run.faults.aims, [Aim::DiskStall]);
+    assert_eq!(run.faults.aims, [TargetedFault::DiskStall]);
     assert_eq!(run.run(ExtraOutputs::default()).violation, None);
 }
 
@@ -261,7 +261,7 @@ fn every_pair_of_features_and_faults_occurs_together() {
             _ => !protocol.starts_with("host"),
         };
         let feature_names = Feature::supported_by(protocol).iter().map(|feature| feature.name());
-        let aim_names = Aim::ALL.iter().map(|aim| aim.word()).filter(supports_aim);
+        let aim_names = TargetedFault::ALL.iter().map(|aim| aim.word()).filter(supports_aim);
         let supported_names: Vec<_> = feature_names.chain(aim_names).chain(["replaced"]).collect();
 
         for &first in &supported_names {

@@ -24,7 +24,7 @@ use paxos_messages::{
     Timed as _, Timeouts,
     multi::{Message, Record, Timer},
 };
-use paxos_node::{Carried, Clock, Identity, Local, Postbox, Store, StoreError, WalError, drive, mailbox};
+use paxos_node::{Clock, Identity, Local, MailboxSender, Store, StoreError, TokenCarrying, WalError, drive, mailbox};
 use paxos_process::{NodeId, NodeSet, Process};
 use paxos_quorums::Quorums;
 use paxos_server::{Protocol, identity};
@@ -52,7 +52,7 @@ pub struct Node<P: Process> {
     own_index: usize,
     node_names: Vec<String>,
     /// Passes requests and peer messages to the replica's thread.
-    postbox: Postbox<P, Carried<P, Ask, Reply>>,
+    postbox: MailboxSender<P, TokenCarrying<P, Ask, Reply>>,
     /// The session of each client, by client name.
     sessions: Mutex<BTreeMap<String, SessionId>>,
     /// The forwarded requests that are waiting for a reply, by ID. The IDs are random, so that a reply meant for an
@@ -166,7 +166,7 @@ where
         let own_id = node_id_at(own_index);
         let seed = RandomState::new().hash_one(own_index);
         let data_dir = directory.join(&own_name);
-        let log_identity = identity(Protocol::Multi.words(), own_id, "maelstrom", &quorums);
+        let log_identity = identity(Protocol::Multi.format_id(), own_id, "maelstrom", &quorums);
         let (mut store, recovered_records) = open_log(&data_dir, log_identity, is_new)?;
         info!(target: "paxos::maelstrom", node = own_name, memory = %data_dir.display(), records = recovered_records.len(), "ready");
         let mut replica = new_replica(own_id, quorums);
@@ -180,7 +180,7 @@ where
         let clock = Clock::new(seed, Box::new(move |timer: Timer| timer.length(&timeouts)));
 
         // The replica includes each request's token in its reply, which identifies the waiting caller.
-        let replies = Carried::new(|token, request| Request::client(token, request).into(), Output::answer);
+        let replies = TokenCarrying::new(|token, request| Request::client(token, request).into(), Output::answer);
         let mut local_io = Local::new(inbox, clock, replies, MAX_BATCH_EVENTS);
         let mut outbox = StdoutOutbox { own_index, node_names: node_names.clone() };
 

@@ -349,7 +349,7 @@ impl Nemesis {
         self.paused_until.remove(&node);
         self.down_until.insert(node, Instant::now() + RESTART_DELAY);
 
-        let last_message = self.supervisor.cluster.last_words(node);
+        let last_message = self.supervisor.cluster.last_log_message(node);
         let exited_with_error = status.code() == Some(ERROR_EXIT_CODE);
 
         // A node that is leaving the cluster may shut down by itself, and isn't restarted.

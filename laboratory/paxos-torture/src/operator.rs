@@ -117,7 +117,7 @@ impl Operator {
             while Arc::strong_count(&goal_result) > 1 && goal_result.get().is_none() {
                 match client.wait(|client| client.change_members(&goal, ATTEMPT_TIMEOUT, |_, _| {})) {
                     Ok(report) => drop(goal_result.set(Ok(report))),
-                    Err(ChangeError::Refused(reason)) if !reason.may_pass() => drop(goal_result.set(Err(reason))),
+                    Err(ChangeError::Refused(reason)) if !reason.is_transient() => drop(goal_result.set(Err(reason))),
                     Err(_) => {} // retry, as a real operator would
                 }
             }

@@ -50,7 +50,8 @@ type ImportGraph = BTreeMap<Edge, String>;
 struct Modules<'a> {
     /// Each module's path and source file.
     files: Vec<(String, &'a TextFile)>,
-    /// Maps each re-exported name to the path that its `pub use` gives, such as `timed::Agenda` to `agenda::Agenda`.
+    /// Maps each re-exported name to the path that its `pub use` gives, such as `timed::EventQueue` to
+    /// `agenda::EventQueue`.
     re_exports: BTreeMap<String, String>,
 }
 

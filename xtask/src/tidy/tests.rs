@@ -66,10 +66,7 @@ fn unreleased_changes_need_a_higher_development_version() {
         );
     }
 
-    assert_failures(
-        check(["0.11.0-dev", "0.10.0"], ""),
-        &["paxos-kv/Cargo.toml: paxos-kv must have the same version"],
-    );
+    assert_failures(check(["0.11.0-dev", "0.10.0"], ""), &["paxos-kv/Cargo.toml: paxos-kv must have the same version"]);
 }
 
 #[test]

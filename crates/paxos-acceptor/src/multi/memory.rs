@@ -18,7 +18,7 @@ impl<V: Value> Acceptor<V> {
     /// Like [`memory`](Self::memory), but includes only the votes from `first_slot` to `last_slot`, inclusive.
     #[must_use]
     pub fn memory_of(&self, first_slot: Slot, last_slot: Slot) -> Memory<Entry<V>> {
-        let votes_in_range = self.votes.from(first_slot).take_while(|(slot, _)| *slot <= last_slot);
+        let votes_in_range = self.votes.iter_from(first_slot).take_while(|(slot, _)| *slot <= last_slot);
         let votes = votes_in_range.map(|(slot, vote)| (slot, vote.clone())).collect();
         // One promise covers all slots, so there are no per-slot `promises`.
         Memory { promised: self.promised, promises: Vec::new(), from: self.from, votes }

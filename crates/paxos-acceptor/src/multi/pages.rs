@@ -8,7 +8,7 @@ use paxos_messages::{
 use paxos_process::{NodeSet, Value};
 
 /// Sends the votes from slot `first` onwards, one per page. If there is no vote in the first slots, an extra page at
-/// the start covers them. The reply stops after [`PAGE`] votes, and the proposer must request the rest.
+/// the start covers them. The reply stops after [`VOTES_PER_REPLY`] votes, and the proposer must request the rest.
 ///
 /// Every page also reports `chosen`, the slot below which the acceptor knows that all slots are chosen.
 pub(super) fn send<V: Value>(
@@ -25,8 +25,8 @@ pub(super) fn send<V: Value>(
     // `from` and `accepted` describe the current page, which is sent once the next vote shows where it ends.
     let mut from = first;
     let mut accepted = None;
-    for (sent, (slot, vote)) in votes.from(first).enumerate() {
-        if sent == PAGE {
+    for (sent, (slot, vote)) in votes.iter_from(first).enumerate() {
+        if sent == VOTES_PER_REPLY {
             return page(from, Until::Ask(slot), accepted);
         }
         if slot > first {
@@ -40,4 +40,4 @@ pub(super) fn send<V: Value>(
 
 /// The maximum number of votes in one reply to a `Prepare`. Each vote is sent as a separate page. The limit is low so
 /// that a reply with large values still fits in a connection's queue.
-pub const PAGE: usize = 8;
+pub const VOTES_PER_REPLY: usize = 8;

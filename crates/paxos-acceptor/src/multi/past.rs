@@ -13,7 +13,7 @@ impl<V: Value> Acceptor<V> {
     /// known to be chosen counts as a vote. A recovering acceptor doesn't rely on its disk, so it reports that nothing
     /// is missing.
     #[must_use]
-    pub fn own_past(&self) -> Past {
+    pub fn own_summary(&self) -> Past {
         // A `mute` acceptor has lost its data and is still recovering.
         if self.mute {
             return Past::ALL;
@@ -28,7 +28,7 @@ impl<V: Value> Acceptor<V> {
     /// to `proposer`. Promises don't count, because a proposer that loses its disk recovers only the ballots in which
     /// it was elected.
     #[must_use]
-    pub fn past_of(&self, proposer: NodeId) -> Past {
+    pub fn summary_of(&self, proposer: NodeId) -> Past {
         self.voted.filter(|ballot| ballot.node == proposer).map_or(Past::NONE, Ballot::as_opened)
     }
 }

@@ -229,8 +229,8 @@ fn ignores_events_for_other_roles() {
         Message::Alive { ballot: high_ballot, round: 1, learned: slot },
         Message::Fetch { from: slot, partial: None },
         Message::Learn { slot, value: Entry::Noop },
-        Message::Recall { life: 1 },
-        Message::Remind { life: 1, highest: Some(high_ballot) },
+        Message::Recall { incarnation: 1 },
+        Message::Remind { incarnation: 1, highest: Some(high_ballot) },
     ];
     let mut events = messages.map(|message| Event::Receive { from: SENDER, message }).to_vec();
     events.extend([Event::Start, Event::Timeout(Timer::Election)]);
@@ -240,10 +240,12 @@ fn ignores_events_for_other_roles() {
 }
 
 /// A proposer that sends another `Prepare` for each `Until::Ask` receives every vote exactly once, in contiguous pages,
-/// with at most `PAGE` votes per reply.
+/// with at most `VOTES_PER_REPLY` votes per reply.
 #[test]
 fn long_reply_reports_every_vote_exactly_once() {
-    for vote_count in [0, 1, PAGE - 1, PAGE, PAGE + 1, 2 * PAGE, 2 * PAGE + 1] {
+    for vote_count in
+        [0, 1, VOTES_PER_REPLY - 1, VOTES_PER_REPLY, VOTES_PER_REPLY + 1, 2 * VOTES_PER_REPLY, 2 * VOTES_PER_REPLY + 1]
+    {
         let mut acceptor = Acceptor::new();
         let slots: Vec<Slot> = (0..vote_count as u64).map(|index| Slot(3 * index + 1)).collect(); // with gaps
         for slot in &slots {
@@ -259,7 +261,7 @@ fn long_reply_reports_every_vote_exactly_once() {
             reply_count += 1;
             let prepare = Message::Prepare { ballot: BALLOTS[2], from: first_slot };
             let pages = receive(&mut acceptor, prepare).commitments;
-            assert!(pages.len() <= PAGE + 1, "{vote_count}: {} pages at once", pages.len());
+            assert!(pages.len() <= VOTES_PER_REPLY + 1, "{vote_count}: {} pages at once", pages.len());
 
             for (index, page) in pages.iter().enumerate() {
                 let Message::Promise { from: start, until, accepted, .. } = page else { panic!("{page:?}") };
@@ -278,7 +280,7 @@ fn long_reply_reports_every_vote_exactly_once() {
         }
 
         assert_eq!(reported_slots, slots, "{vote_count}");
-        assert_eq!(reply_count, vote_count.div_ceil(PAGE).max(1), "{vote_count}");
+        assert_eq!(reply_count, vote_count.div_ceil(VOTES_PER_REPLY).max(1), "{vote_count}");
     }
 }
 
@@ -305,12 +307,12 @@ fn does_not_reply_after_data_loss_until_recovered() {
         assert!(reply == Reply::none() && acceptor.is_recovering());
 
         let mut out = Effects::new();
-        acceptor.recall(recalled_promise, Slot(2), &mut out);
+        acceptor.finish_recovery(recalled_promise, Slot(2), &mut out);
         assert_eq!(out.records, [Record::Recalled(recalled_promise, Slot(2))]);
         assert_eq!((acceptor.promised(), acceptor.from, acceptor.is_recovering()), (recalled_promise, Slot(2), false));
 
         let mut second_out = Effects::new();
-        acceptor.recall(Some(BALLOTS[0]), Slot(0), &mut second_out);
+        acceptor.finish_recovery(Some(BALLOTS[0]), Slot(0), &mut second_out);
         assert!(second_out.is_empty(), "a second call changes nothing");
     }
 }
@@ -319,22 +321,22 @@ fn does_not_reply_after_data_loss_until_recovered() {
 /// know what this acceptor promised before it lost its disk, but that must not cause it to be stopped.
 #[test]
 fn recovering_acceptor_does_not_look_like_a_stale_copy() {
-    assert_eq!(Acceptor::<char>::without_memory().own_past(), Past::ALL);
-    assert_eq!(Acceptor::<char>::new().own_past(), Past::NONE);
+    assert_eq!(Acceptor::<char>::without_memory().own_summary(), Past::ALL);
+    assert_eq!(Acceptor::<char>::new().own_summary(), Past::NONE);
 }
 
 #[test]
 fn own_past_counts_only_chosen_slots_and_votes_in_the_promised_ballot() {
     let [low, _, high] = BALLOTS;
     let mut acceptor: Acceptor<char> = restore_from([Record::Accepted(Slot(7), vote(low, 'a'))]);
-    assert_eq!(acceptor.own_past(), low.as_voted(Slot(8)));
+    assert_eq!(acceptor.own_summary(), low.as_voted(Slot(8)));
 
     acceptor.forget_below(Slot(2));
     receive(&mut acceptor, Message::Prepare { ballot: high, from: Slot(0) });
-    assert_eq!(acceptor.own_past(), high.as_voted(Slot(2)));
+    assert_eq!(acceptor.own_summary(), high.as_voted(Slot(2)));
 
     acceptor.accept(SENDER, Slot(4), high, &Entry::Noop, &mut Effects::new());
-    assert_eq!(acceptor.own_past(), high.as_voted(Slot(5)));
+    assert_eq!(acceptor.own_summary(), high.as_voted(Slot(5)));
 }
 
 #[test]
@@ -342,8 +344,8 @@ fn past_of_a_proposer_counts_the_latest_vote_but_not_the_promise() {
     let records = [Record::Accepted(Slot(0), vote(ballot(4, 1), 'a')), Record::Promised(ballot(5, 2))];
     let acceptor: Acceptor<char> = restore_from(records);
 
-    assert_eq!(acceptor.past_of(NodeId(1)), Past::opened(4));
-    assert_eq!(acceptor.past_of(NodeId(2)), Past::NONE);
+    assert_eq!(acceptor.summary_of(NodeId(1)), Past::opened(4));
+    assert_eq!(acceptor.summary_of(NodeId(2)), Past::NONE);
 }
 
 #[test]

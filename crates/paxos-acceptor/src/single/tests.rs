@@ -138,13 +138,13 @@ fn replay_panics_on_a_vote_below_the_promise() {
 fn own_past_reports_the_promise_and_whether_the_acceptor_voted_in_that_ballot() {
     let [low, high, ..] = BALLOTS;
     let mut acceptor = Acceptor::new();
-    assert_eq!(acceptor.own_past(), Past::NONE);
+    assert_eq!(acceptor.own_summary(), Past::NONE);
 
     receive(&mut acceptor, Message::Accept { ballot: low, value: 'a' });
-    assert_eq!(acceptor.own_past(), low.as_voted(Slot::END));
+    assert_eq!(acceptor.own_summary(), low.as_voted(Slot::END));
 
     receive(&mut acceptor, Message::Prepare { ballot: high });
-    assert_eq!(acceptor.own_past(), high.as_promised());
+    assert_eq!(acceptor.own_summary(), high.as_promised());
 }
 
 #[test]
@@ -152,8 +152,8 @@ fn past_of_a_proposer_is_its_highest_ballot_with_a_promise_or_a_vote() {
     let mut acceptor = Acceptor::new();
     receive(&mut acceptor, Message::Accept { ballot: ballot(4, 1), value: 'a' });
     receive(&mut acceptor, Message::Prepare { ballot: ballot(5, 2) });
-    assert_eq!([1, 2, 3].map(|node| acceptor.past_of(NodeId(node))), [Past::opened(4), Past::opened(5), Past::NONE]);
+    assert_eq!([1, 2, 3].map(|node| acceptor.summary_of(NodeId(node))), [Past::opened(4), Past::opened(5), Past::NONE]);
 
     receive(&mut acceptor, Message::Prepare { ballot: ballot(6, 1) });
-    assert_eq!(acceptor.past_of(NodeId(1)), Past::opened(6));
+    assert_eq!(acceptor.summary_of(NodeId(1)), Past::opened(6));
 }

@@ -137,7 +137,7 @@ fn invalid_payloads_are_rejected() {
     assert_rejected(&[1, 0, 0, 0, 0, 0, 0, 0], DecodeError::Truncated);
     assert_rejected(&[1, 0, 0, 0, 0, 0, 0, 0, b'a', 0, 0], DecodeError::Trailing { unread: 2 });
     // The length prefix declares 2^40 bytes.
-    assert_rejected(&[0, 0, 0, 0, 0, 1, 0, 0, b'a'], DecodeError::ClaimsTooMuch);
+    assert_rejected(&[0, 0, 0, 0, 0, 1, 0, 0, b'a'], DecodeError::LengthExceedsInput);
     assert_rejected(&vec![0; MAX_PAYLOAD + 1], DecodeError::TooLong { length: MAX_PAYLOAD + 1 });
 
     // In turn: invalid UTF-8, a Boolean that is neither 0 nor 1, and a variant that doesn't exist.

@@ -13,7 +13,7 @@
 
 use alloc::vec::Vec;
 
-use paxos_kv::Fold;
+use paxos_kv::DigestHasher;
 use paxos_process::EffectsOf;
 use prost::Message as _;
 
@@ -52,7 +52,7 @@ impl<S: Hosted> Member<S> {
         // A write that timed out after being sent needs a fence, and a fence that timed out needs another. Hashing the
         // old request ID gives a new one without a random number generator.
         if result == Err(Error::TimedOut) && (pending.may_be_chosen() || pending.token == FENCE_TOKEN) {
-            self.next_fence_id = Some(Fold::new().word(id).finish());
+            self.next_fence_id = Some(DigestHasher::new().word(id).finish());
         }
 
         if self.followed_writes.contains_key(&id) && result == Err(Error::TimedOut) {

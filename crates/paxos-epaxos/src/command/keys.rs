@@ -1,7 +1,7 @@
 //! The application's state, stored by key, along with the per-key command IDs that are needed to detect conflicts.
 //!
 //! Instead of listing every command that has accessed a key, a node keeps the highest read and the highest write of
-//! each *owner* (the node that proposed the command). [`Numbers`] holds these IDs.
+//! each *owner* (the node that proposed the command). [`KeyCounters`] holds these IDs.
 
 use alloc::collections::BTreeMap;
 use core::{
@@ -20,7 +20,7 @@ pub struct Keys<C: Command> {
     pub(crate) cells: BTreeMap<C::Key, Cell<C::State>>,
     /// The IDs needed to detect conflicts with a command that reads all keys. The reads here are such commands, and the
     /// writes are those on any key. These two groups always conflict.
-    pub(crate) all_keys: Numbers,
+    pub(crate) all_keys: KeyCounters,
     /// The highest command of each owner that this node has seen, on any key.
     pub(crate) highest_seen: Deps,
     totals: Totals,
@@ -47,37 +47,37 @@ pub struct Cell<S> {
     /// newer state.
     pub version: u64,
     /// The highest commands that have accessed this key.
-    pub numbers: Numbers,
+    pub numbers: KeyCounters,
 }
 
 /// The highest IDs among the commands that have accessed a key. They are kept after the commands themselves have been
 /// discarded.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub struct Numbers {
+pub struct KeyCounters {
     /// The commands that this node has seen, from which it computes the dependencies of new commands. A command stays
     /// here even if it becomes a no-op, because recovery assumes that the node's later replies included it. Mutant E12
     /// in `paxos-mutants`, a deliberately broken variant, shows what happens otherwise.
-    pub seen: Highest,
+    pub seen: HighestIds,
     /// The commands that this node has executed.
-    pub executed: Highest,
+    pub executed: HighestIds,
 }
 
 /// The highest read and the highest write of each owner.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub struct Highest {
+pub struct HighestIds {
     reads: Deps,
     writes: Deps,
 }
 
-impl Highest {
+impl HighestIds {
     pub(crate) const fn reads_and_writes(&self) -> [&Deps; 2] {
         [&self.reads, &self.writes]
     }
 }
 
-impl Numbers {
+impl KeyCounters {
     /// Returns a copy that includes only executed commands. It is identical on all nodes that have executed the same
     /// commands.
     #[must_use]
@@ -98,7 +98,7 @@ impl<C: Command> Keys<C> {
     pub(crate) fn new() -> Self {
         Self {
             cells: BTreeMap::new(),
-            all_keys: Numbers::default(),
+            all_keys: KeyCounters::default(),
             highest_seen: Deps::default(),
             totals: Totals([0; 2]),
         }
@@ -126,14 +126,14 @@ impl<C: Command> Keys<C> {
     }
 
     /// Returns the commands that conflict with `access`. `select` picks either the seen or the executed commands.
-    pub(crate) fn conflicts(&self, access: &Access<C::Key>, select: fn(&Numbers) -> &Highest) -> Deps {
+    pub(crate) fn conflicts(&self, access: &Access<C::Key>, select: fn(&KeyCounters) -> &HighestIds) -> Deps {
         // A read of all keys conflicts with every write.
         let Some(key) = access.key() else { return select(&self.all_keys).writes.clone() };
 
         // Any other command conflicts with the writes on its key. A write also conflicts with the reads of that key and
         // with the reads of all keys.
         let mut deps = if access.writes() { select(&self.all_keys).reads.clone() } else { Deps::default() };
-        if let Some(Highest { reads, writes }) = self.cells.get(key).map(|cell| select(&cell.numbers)) {
+        if let Some(HighestIds { reads, writes }) = self.cells.get(key).map(|cell| select(&cell.numbers)) {
             deps.merge(writes);
             if access.writes() {
                 deps.merge(reads);
@@ -148,7 +148,7 @@ impl<C: Command> Keys<C> {
         &mut self,
         id: CommandId,
         access: &Access<C::Key>,
-        select: fn(&mut Numbers) -> &mut Highest,
+        select: fn(&mut KeyCounters) -> &mut HighestIds,
     ) {
         match access {
             Access::Writes(key) => {

@@ -7,7 +7,7 @@ use alloc::{
     vec::Vec,
 };
 
-use paxos_messages::{CommandId, Tunable, Tuning, multi::Patience};
+use paxos_messages::{CommandId, Tunable, Tuning, multi::RetryBackoff};
 use paxos_process::{NodeId, NodeSet};
 
 use crate::{Command, Content, Deps, Effects, Message, Replica, Timer};
@@ -57,7 +57,7 @@ pub(crate) struct CatchUp {
     committed_by_peer: BTreeMap<NodeId, Deps>,
     last_fetch: Option<LastFetch>,
     /// Counts heartbeats to decide when a `Fetch` has timed out.
-    backoff: Patience,
+    backoff: RetryBackoff,
     /// Whether [`Replica::with_quick_fetches`] is enabled.
     resets_backoff: bool,
     /// The commands in the latest `Fetch`.
@@ -84,7 +84,7 @@ impl CatchUp {
     /// replies.
     fn reset(&mut self) {
         self.last_fetch = None;
-        self.backoff = Patience::default();
+        self.backoff = RetryBackoff::default();
     }
 }
 
@@ -110,7 +110,7 @@ impl<C: Command> Replica<C> {
     /// committing exactly those commands. Two quiescent nodes with the same [`executed`](Self::executed) count have the
     /// same state.
     #[must_use]
-    pub fn is_at_rest(&self) -> bool {
+    pub fn is_quiescent(&self) -> bool {
         let known_commands = &self.instances.highest_known;
         let peer_agrees = |node| self.catch_up.committed_by_peer.get(&node) == Some(known_commands);
         self.instances.executed.prefix == *known_commands && self.others().iter().all(peer_agrees)
@@ -129,7 +129,7 @@ impl<C: Command> Replica<C> {
             && fetch.is_awaiting_reply
         {
             let has_progressed = false;
-            fetch.is_awaiting_reply = !self.catch_up.backoff.is_over(has_progressed);
+            fetch.is_awaiting_reply = !self.catch_up.backoff.should_retry(has_progressed);
         }
         self.retry_snapshot_download(out);
         self.short_forms.renew_permits(out);
@@ -212,7 +212,7 @@ impl<C: Command> Replica<C> {
                 self.commit(id, content, out);
                 self.catch_up.last_fetch = None;
                 let has_progressed = true;
-                self.catch_up.backoff.is_over(has_progressed); // only records the progress
+                self.catch_up.backoff.should_retry(has_progressed); // only records the progress
             }
         }
 

@@ -17,7 +17,7 @@ use crate::{Command, Content, Deps, Message, Replica, Report};
 impl<C: Command> Replica<C> {
     /// Returns what this node knows `node` to have stored. For a peer, that is only the highest of the peer's
     /// commands that this node has seen.
-    pub(crate) fn past_of(&self, node: NodeId) -> Past {
+    pub(crate) fn summary_of(&self, node: NodeId) -> Past {
         let proposed = Past::proposed(self.keys.highest_seen.of(node));
         if node != self.id {
             return proposed;

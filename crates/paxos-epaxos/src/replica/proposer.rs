@@ -9,7 +9,7 @@ use alloc::{
     vec::Vec,
 };
 
-use paxos_messages::{Ballot, CommandId, multi::Patience, single};
+use paxos_messages::{Ballot, CommandId, multi::RetryBackoff, single};
 use paxos_process::{NodeId, NodeSet};
 
 use crate::{Command, Content, Deps, Effects, Message, Record, Replica, Report, instance::slow_ballot};
@@ -22,7 +22,7 @@ pub(crate) struct Attempt<C> {
     /// The nodes that have replied to the current stage's request.
     pub(crate) replied: NodeSet,
     /// Decides when to retransmit the request. It is `None` until the retry timer has fired once.
-    backoff: Option<Patience>,
+    backoff: Option<RetryBackoff>,
     /// How many times the request has been retransmitted in its short form, which omits the command itself.
     pub(crate) short_retransmissions: u8,
     /// How many retry timeouts a recovery has let pass without retransmitting, because the links may be saturated.
@@ -139,7 +139,7 @@ impl<C: Command> Replica<C> {
         merged_deps.merge(deps);
 
         // With seven or more nodes, a fast quorum is larger than a majority, so the owner avoids waiting in vain.
-        let has_timed_out = backoff.is_some_and(|backoff| backoff != Patience::default());
+        let has_timed_out = backoff.is_some_and(|backoff| backoff != RetryBackoff::default());
         let is_unchanged = merged_deps == initial_deps;
         let may_be_fast = is_unchanged && !has_timed_out && self.quorums.is_fast(self.detector.live_nodes(self.id));
         let ballot = if is_unchanged && self.quorums.is_fast(*replied) {
@@ -226,7 +226,7 @@ impl<C: Command> Replica<C> {
             let is_new = attempt.backoff.is_none();
             let backoff = attempt.backoff.get_or_insert_default();
             let has_progressed = false;
-            if !is_new && backoff.is_over(has_progressed) && !is_in_grace_period {
+            if !is_new && backoff.should_retry(has_progressed) && !is_in_grace_period {
                 due_ids.push(*id);
             }
         }

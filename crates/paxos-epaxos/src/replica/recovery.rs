@@ -96,7 +96,7 @@ impl<C: Command> Replica<C> {
 
     /// Returns the smallest number of `reporters` that any fast quorum includes.
     const fn min_witnesses(&self, reporters: NodeSet) -> u8 {
-        (reporters.len() as u8).saturating_sub(self.quorums.outside_fast())
+        (reporters.len() as u8).saturating_sub(self.quorums.fast_fault_tolerance())
     }
 
     /// Collects a validation result, and decides what to propose once all the reporters have replied (lines 61–68).
@@ -179,7 +179,7 @@ impl<C: Command> Replica<C> {
     /// If the owner of `waiting_id` and its `witnesses` are more nodes than a fast quorum can leave out, then no
     /// command that has `waiting_id` as a doubt can have taken the fast path. Those commands become no-ops.
     pub(crate) fn on_waiting(&mut self, waiting_id: CommandId, witnesses: u8, out: &mut Effects<C>) {
-        if witnesses <= self.quorums.majority().saturating_sub(self.quorums.outside_fast()) {
+        if witnesses <= self.quorums.majority().saturating_sub(self.quorums.fast_fault_tolerance()) {
             return;
         }
 

@@ -12,11 +12,11 @@
 
 use alloc::{boxed::Box, vec::Vec};
 
-use paxos_messages::{CommandId, multi::Patience};
+use paxos_messages::{CommandId, multi::RetryBackoff};
 use paxos_process::{NodeId, NodeSet};
 
 use super::catch_up::{METADATA_BYTES, chunks};
-use crate::{Cell, Command, Effects, Message, Numbers, Output, Page, Record, Replica, instance::ExecutedSet};
+use crate::{Cell, Command, Effects, KeyCounters, Message, Output, Page, Record, Replica, instance::ExecutedSet};
 
 type PageOf<C> = Page<<C as Command>::Key, <C as Command>::State>;
 
@@ -49,7 +49,7 @@ struct IncomingSnapshot<C: Command> {
     /// Whether the transfer has started or received a page since the last heartbeat.
     has_progressed: bool,
     /// Counts heartbeats to decide when to retransmit the page request.
-    backoff: Patience,
+    backoff: RetryBackoff,
     /// The number of suspicion periods since the last page arrived.
     idle_periods: u8,
 }
@@ -88,7 +88,7 @@ impl<C: Command> SnapshotTransfers<C> {
 impl<C: Command> Replica<C> {
     /// Splits this node's state into snapshot pages. `copy_numbers` decides which of each key's command IDs they
     /// include.
-    pub(crate) fn snapshot_pages(&self, copy_numbers: fn(&Numbers) -> Numbers) -> Vec<PageOf<C>> {
+    pub(crate) fn snapshot_pages(&self, copy_numbers: fn(&KeyCounters) -> KeyCounters) -> Vec<PageOf<C>> {
         let ExecutedSet { prefix, after_gap } = &self.instances.executed;
         let copy_cell = |cell: &Cell<C::State>| Cell {
             state: cell.state.clone(),
@@ -97,7 +97,7 @@ impl<C: Command> Replica<C> {
         };
         let cells = self.keys.cells.iter().map(|(key, cell)| (key.clone(), copy_cell(cell)));
         // Skip the keys whose copy holds nothing.
-        let cells = cells.filter(|(_, cell)| cell.numbers != Numbers::default() || cell.version > 0);
+        let cells = cells.filter(|(_, cell)| cell.numbers != KeyCounters::default() || cell.version > 0);
 
         let mut key_chunks = chunks(cells, |(key, cell)| METADATA_BYTES + C::bytes_of(key, &cell.state)).peekable();
         let mut id_chunks = chunks(after_gap.iter().copied(), size_of_val).peekable();
@@ -124,7 +124,7 @@ impl<C: Command> Replica<C> {
                 needed_command: id,
                 pages: Vec::new(),
                 has_progressed: true,
-                backoff: Patience::default(),
+                backoff: RetryBackoff::default(),
                 idle_periods: 0,
             };
             self.transfers.incoming.insert(incoming).request_next_page(out);
@@ -136,7 +136,7 @@ impl<C: Command> Replica<C> {
     pub(crate) fn retry_snapshot_download(&mut self, out: &mut Effects<C>) {
         self.transfers.incoming.take_if(|incoming| self.instances.is_committed(incoming.needed_command));
         if let Some(incoming) = &mut self.transfers.incoming
-            && incoming.backoff.is_over(core::mem::take(&mut incoming.has_progressed))
+            && incoming.backoff.should_retry(core::mem::take(&mut incoming.has_progressed))
         {
             incoming.request_next_page(out);
         }
@@ -155,7 +155,7 @@ impl<C: Command> Replica<C> {
         let reusable_snapshot = self.transfers.outgoing.take().filter(|outgoing| outgoing.executed.contains(id));
         let outgoing = reusable_snapshot.unwrap_or_else(|| OutgoingSnapshot {
             executed: self.instances.executed.clone(),
-            pages: self.snapshot_pages(Numbers::of_executed),
+            pages: self.snapshot_pages(KeyCounters::of_executed),
             idle_periods: 0,
         });
 

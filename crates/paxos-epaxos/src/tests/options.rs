@@ -229,7 +229,7 @@ fn nodes_agree_across_upgrades_and_downgrades() {
             }
         }
         assert!(
-            cluster.nodes.iter().all(|node| node.is_at_rest() && node.local_commands.in_flight.is_empty()),
+            cluster.nodes.iter().all(|node| node.is_quiescent() && node.local_commands.in_flight.is_empty()),
             "seed {seed}"
         );
         assert!(node_ids.iter().all(|id| cluster.value(*id, 'x') == cluster.value(1, 'x')), "seed {seed}");

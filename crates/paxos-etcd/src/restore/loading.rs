@@ -51,7 +51,7 @@ impl TargetCluster {
     /// Creates a client that never switches to another cluster.
     pub(super) fn new(nodes: BTreeMap<NodeId, Address>, config: Config) -> io::Result<Self> {
         let runtime = Builder::new_current_thread().enable_all().build()?;
-        Ok(Self { client: Client::at(nodes.clone(), config.clone()).stay(), nodes, config, runtime })
+        Ok(Self { client: Client::at(nodes.clone(), config.clone()).pin_cluster(), nodes, config, runtime })
     }
 
     /// Starts or resumes a restore, loads and verifies the content, and finishes the restore.

@@ -202,7 +202,7 @@ impl Cluster {
 
             while let Some(event) = self.supervisor.next_event(Instant::now()).unwrap() {
                 let Event::Ended { node, status } = event else { continue };
-                let last_output = self.supervisor.cluster.last_words(node);
+                let last_output = self.supervisor.cluster.last_log_message(node);
                 let cause = self.supervisor.cluster.cause(node);
                 if cause == Cause::OldCopy && self.old_copy_node.take_if(|copied| *copied == node).is_some() {
                     continue;

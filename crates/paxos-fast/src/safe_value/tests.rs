@@ -68,7 +68,7 @@ fn valid_clusters() -> impl Iterator<Item = (Sizes, Quorums)> {
             .flat_map(move |classic_size| (1..=node_count).map(move |fast_size| (node_count, classic_size, fast_size)))
     });
     sizes.filter_map(|(node_count, classic_size, fast_size)| {
-        let quorums = Quorums::fast_of(NodeSet::first(node_count), classic_size, fast_size).ok()?;
+        let quorums = Quorums::fast_with_sizes(NodeSet::first(node_count), classic_size, fast_size).ok()?;
         Some((Sizes { node_count, classic_size: classic_size.into(), fast_size: fast_size.into() }, quorums))
     })
 }

@@ -101,11 +101,11 @@ impl PastTracker {
     }
 
     /// Initialises the pasts from the replayed records. Call this before the process's first step or handshake.
-    /// `past_of` is the process's `Process::past`, and `peers` contains every node that can become a peer.
-    pub fn on_replayed(&mut self, past_of: &dyn Fn(NodeId) -> Past, peers: NodeSet) {
-        let peer_entry = |id| (id, PeerPast { recorded_past: past_of(id), ..PeerPast::default() });
+    /// `summary_of` is the process's `Process::past`, and `peers` contains every node that can become a peer.
+    pub fn on_replayed(&mut self, summary_of: &dyn Fn(NodeId) -> Past, peers: NodeSet) {
+        let peer_entry = |id| (id, PeerPast { recorded_past: summary_of(id), ..PeerPast::default() });
         self.peers = peers.without(self.node).iter().map(peer_entry).collect();
-        self.startup_past = past_of(self.node);
+        self.startup_past = summary_of(self.node);
         self.update_newest_entry(self.startup_past);
     }
 
@@ -163,13 +163,13 @@ impl PastTracker {
         new_disks: NewDisks,
     ) -> Result<Option<MissingPast>, String> {
         // `Past::ALL` lacks nothing, which exempts a node with a new disk from the comparison.
-        let own_past = if new_disks.ours { Past::ALL } else { self.startup_past };
+        let own_summary = if new_disks.ours { Past::ALL } else { self.startup_past };
         let testimony = match testimony {
             Some(testimony) if new_disks.theirs => Some(Testimony { own: Past::ALL, ..testimony }),
             unchanged => unchanged,
         };
 
-        if let Some(missing) = testimony.and_then(|testimony| self.find_missing(own_past, peer, &testimony)) {
+        if let Some(missing) = testimony.and_then(|testimony| self.find_missing(own_summary, peer, &testimony)) {
             self.note_old_copy(Some(peer), missing);
         }
         if let Some(reason) = &self.old_copy_reason {
@@ -209,14 +209,15 @@ impl PastTracker {
     }
 
     /// Looks for something that this node has stored according to `testimony`, but that is missing from its data.
-    /// `own_past` is its past at startup. `proved_past` is updated before a message is sent, so it is never older than
-    /// the testimony.
-    fn find_missing(&self, own_past: Past, peer: NodeId, testimony: &Testimony) -> Option<MissingPast> {
-        let current_past = if self.contacted_peers.is_empty() { own_past } else { own_past.merge(self.proved_past) };
+    /// `own_summary` is its past at startup. `proved_past` is updated before a message is sent, so it is never older
+    /// than the testimony.
+    fn find_missing(&self, own_summary: Past, peer: NodeId, testimony: &Testimony) -> Option<MissingPast> {
+        let current_past =
+            if self.contacted_peers.is_empty() { own_summary } else { own_summary.merge(self.proved_past) };
 
         // After the first handshake with this peer, `heard` describes the current run.
         let missing_at_startup =
-            if self.contacted_peers.contains(peer) { None } else { own_past.lacks(testimony.heard) };
+            if self.contacted_peers.contains(peer) { None } else { own_summary.lacks(testimony.heard) };
         missing_at_startup.or_else(|| current_past.lacks(testimony.recorded))
     }
 }

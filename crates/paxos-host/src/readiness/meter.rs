@@ -93,7 +93,8 @@ impl ReadinessMeter {
     }
 
     /// Declares whether the nodes send their progress reports on a timer that also retries ballots, as in a leaderless
-    /// log. [`Pace`](paxos_process::Pace) lengthens that timer, so a healthy node may be silent for longer.
+    /// log. [`AdaptiveTimeouts`](paxos_process::AdaptiveTimeouts) lengthens that timer, so a healthy node may be silent
+    /// for longer.
     #[must_use]
     pub fn with_adaptive_reports(self, has_adaptive_reports: bool) -> Self {
         Self { has_adaptive_reports, ..self }
@@ -305,7 +306,7 @@ const LINK_CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
 #[cfg(test)]
 mod tests {
-    use paxos_process::{Pace, Wait};
+    use paxos_process::{AdaptiveTimeouts, Wait};
 
     use super::*;
 
@@ -322,9 +323,9 @@ mod tests {
         assert_eq!(limit(MS, MS, true), limit(MS, MS, false));
 
         for (round_trip, sync) in [(1_400 * MS, MS), (MS, 1_000 * MS), (2_000 * MS, 2_000 * MS)] {
-            let mut pace = Pace::default();
+            let mut pace = AdaptiveTimeouts::default();
             pace.measured(NodeId(2), Some(Delay::new(round_trip, sync)));
-            let intervals = pace.length(NodeId(1), Wait::Decision, &|nodes| nodes.len() == 2, 200 * MS..=400 * MS);
+            let intervals = pace.start_timer(NodeId(1), Wait::Decision, &|nodes| nodes.len() == 2, 200 * MS..=400 * MS);
 
             assert!(limit(round_trip, sync, false) < *intervals.end());
             assert!(limit(round_trip, sync, true) > *intervals.end() + round_trip);

@@ -138,17 +138,23 @@ impl fmt::Display for Readiness {
 
         write!(f, "{node} {obstacle}. It has applied {slots}. ")?;
         match (self.age, self.running) {
-            (Some(age), _) => write!(f, "Its state may be {} old, or older if its link is slow.", roughly(age))?,
+            (Some(age), _) => {
+                write!(f, "Its state may be {} old, or older if its link is slow.", format_duration(age))?;
+            }
             (None, None) => f.write_str("Its state could be arbitrarily old.")?,
             (None, Some(uptime)) => {
                 write!(
                     f,
                     "Its state could be arbitrarily old, because it hasn't been confirmed since the node started {} \
                      ago.",
-                    roughly(uptime)
+                    format_duration(uptime)
                 )?;
                 if let Some(time_since_write) = self.last_write {
-                    write!(f, " Before that start, its log was last written {} ago.", roughly(time_since_write))?;
+                    write!(
+                        f,
+                        " Before that start, its log was last written {} ago.",
+                        format_duration(time_since_write)
+                    )?;
                 }
             }
         }
@@ -184,7 +190,7 @@ impl fmt::Display for Obstacle {
 
 /// Formats an age as an approximate text such as `5 min`, rounding up.
 #[must_use]
-pub fn roughly(age: Duration) -> String {
+pub fn format_duration(age: Duration) -> String {
     let seconds = age.as_secs().saturating_add(1);
     let units = [(86_400, "days"), (3_600, "h"), (60, "min")];
 

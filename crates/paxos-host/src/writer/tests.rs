@@ -96,7 +96,7 @@ impl Node {
 fn records_without_a_vote_wait_for_an_idle_moment_unless_they_are_large() {
     let mut node = Node::new();
     assert_eq!(node.run_batch(Busy, 1, &[]), [Append]);
-    assert_eq!(node.writer.next_wakeup(node.now), Some(QUIET));
+    assert_eq!(node.writer.next_wakeup(node.now), Some(MAX_SYNC_DELAY));
     assert_eq!(node.at_ms(9).run_batch(Idle, 0, &[]), [Append]);
     assert_eq!(node.at_ms(10).run_batch(Busy, 0, &[]), [Append]);
     assert_eq!(node.run_batch(Idle, 0, &[]), [Append, SYNC]);
@@ -104,7 +104,11 @@ fn records_without_a_vote_wait_for_an_idle_moment_unless_they_are_large() {
     // 8 MiB of records start a sync even while the process is busy.
     assert_eq!(node.run_batch(Busy, (8 << 20) - 1, &[]), []);
     assert_eq!(node.at_ms(11).finish_job(JobOutcome::Synced(MS)), []);
-    assert_eq!(node.writer.next_wakeup(node.now), Some(11 * MS + QUIET), "the quiet moment begins after the sync");
+    assert_eq!(
+        node.writer.next_wakeup(node.now),
+        Some(11 * MS + MAX_SYNC_DELAY),
+        "the quiet moment begins after the sync"
+    );
     assert_eq!(node.run_batch(Busy, 0, &[]), [Append]);
     assert_eq!(node.run_batch(Busy, 1, &[]), [Append, SYNC]);
 }
@@ -165,11 +169,11 @@ fn a_snapshot_request_from_a_chunk_is_passed_on_once_during_the_next_job() {
 #[test]
 fn a_leadership_transfer_is_advised_once_a_vote_has_waited_for_a_second() {
     let mut node = Node::syncing();
-    assert_eq!(node.writer.next_wakeup(MS), Some(Syncs::LONG));
+    assert_eq!(node.writer.next_wakeup(MS), Some(SyncPolicy::SLOW_SYNC));
     assert_eq!(node.at_ms(999).advice(), Advice::default());
     assert_eq!(
         node.at_ms(1_000).advice(),
-        Advice { take_snapshot: false, transfer_leadership: true, warning: Some(Syncs::LONG) }
+        Advice { take_snapshot: false, transfer_leadership: true, warning: Some(SyncPolicy::SLOW_SYNC) }
     );
 
     // The advice is repeated every 100 ms, but the warning isn't.

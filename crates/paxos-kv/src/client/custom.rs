@@ -13,7 +13,7 @@ use super::{Client, Error, Slot, link::Link, type_check::ClientTypes};
 use crate::{
     Ask, Custom, Failure, Found, Operation, Outcome, Outdated, Reply, StateMachine,
     custom::{NO_FIELD_NAMES_HINT, RejectionQuery},
-    encoding_mistake,
+    round_trip_error,
 };
 
 impl Client {
@@ -186,7 +186,7 @@ fn check_for_encoding_bug<T>(
     request: &(impl Serialize + DeserializeOwned),
 ) -> Result<Result<T, Outdated>, Error> {
     match result {
-        Ok(Err(outdated)) => match encoding_mistake(request) {
+        Ok(Err(outdated)) => match round_trip_error(request) {
             Some(explanation) => Err(Error::NotDone(explanation)),
             None => Ok(Err(outdated)),
         },

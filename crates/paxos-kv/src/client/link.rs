@@ -39,7 +39,7 @@ impl Link {
             Self::Remote(connection, _) => connection.ask(request).await,
             Self::Local(send, _) => {
                 let receiver = send(request.clone())?;
-                receiver.await.map_err(|_| ClientError::Dismissed("it has stopped or is overloaded".into()))
+                receiver.await.map_err(|_| ClientError::ClosedByNode("it has stopped or is overloaded".into()))
             }
         }
     }

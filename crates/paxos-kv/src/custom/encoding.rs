@@ -13,12 +13,12 @@ use paxos_messages::Bytes;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{StateMachine, catch_panic};
-use crate::{Execution, Failure, Found, MAX_VALUE, Operation, Outcome, Query, hash::Fold};
+use crate::{Execution, Failure, Found, MAX_VALUE, Operation, Outcome, Query, hash::DigestHasher};
 
 /// Checks whether a command or query can be encoded and then decoded by its own type. If not, no node can read it, and
 /// this function returns a message that gives the reason and the fix. It returns `None` if the value is too long to
 /// encode or if decoding panics.
-pub fn encoding_mistake<T: Serialize + DeserializeOwned>(value: &T) -> Option<String> {
+pub fn round_trip_error<T: Serialize + DeserializeOwned>(value: &T) -> Option<String> {
     let mut bytes = Vec::new();
     let reason = match encode(value, &mut bytes) {
         Ok(()) => {
@@ -64,7 +64,7 @@ pub(super) fn decode_query<M: StateMachine>(query: &Query<&[u8]>) -> Result<M::Q
 /// Returns a hash of the state machine's name. Every command and query starts with this hash, so that a node rejects
 /// those that are meant for a different state machine.
 pub(super) fn name_hash<M: StateMachine>() -> u64 {
-    Fold::new().bytes(M::NAME.as_bytes()).finish()
+    DigestHasher::new().bytes(M::NAME.as_bytes()).finish()
 }
 
 /// Decodes a command or query, and checks that it is meant for the state machine `M`.

@@ -61,7 +61,7 @@ impl Program {
     /// Checks that each version is compatible with clients of the previous version. If one isn't, returns a message
     /// that gives the reason and the fix.
     #[must_use]
-    pub fn mistake(&self) -> Option<String> {
+    pub fn incompatibility(&self) -> Option<String> {
         let forbid_removal = true;
         let mut consecutive_versions = self.types.values().zip(self.types.iter().skip(1));
         consecutive_versions.find_map(|(old, (version, new))| {

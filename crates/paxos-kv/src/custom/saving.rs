@@ -11,7 +11,7 @@ use paxos_codec::{decode_long, encode_in_pieces, encode_long};
 
 use super::{StateMachine, program::RAISE_VERSION_HINT};
 use crate::{
-    hash::Fold,
+    hash::DigestHasher,
     wire::{Reader, put_u64},
 };
 
@@ -141,7 +141,7 @@ pub(super) fn join_parts<M: StateMachine>(reader: &mut Reader<'_>) -> Result<M, 
 /// Hashes the encoded state. Unlike `Hash`, the result doesn't depend on the platform or the compiler. Unlike a hash of
 /// the snapshot, it doesn't depend on the size of the parts.
 pub(super) fn content_hash<M: StateMachine>(machine: &M) -> Option<u64> {
-    let mut hasher = Fold::new();
+    let mut hasher = DigestHasher::new();
     encode_in_pieces(machine, &mut |chunk| hasher = hasher.bytes(chunk)).ok()?;
     Some(hasher.finish())
 }

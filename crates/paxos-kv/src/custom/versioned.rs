@@ -10,7 +10,7 @@
 use alloc::{borrow::Cow, boxed::Box, format, string::String, vec::Vec};
 use core::panic::{RefUnwindSafe, UnwindSafe};
 
-use paxos_members::Function;
+use paxos_members::Opaque;
 use paxos_messages::Bytes;
 
 use super::{
@@ -30,7 +30,7 @@ impl<M: StateMachine> Upgrade<M> {
     pub fn with<Old: StateMachine>(convert: fn(Old) -> M) -> Self {
         const { assert!(Old::VERSION + 1 == M::VERSION, "set VERSION to the VERSION of the old type plus 1") };
         assert!(Old::NAME == M::NAME, "all versions must have the same NAME: change {} to {}", M::NAME, Old::NAME);
-        Self(Some(Box::new(PreviousVersion { state: Versioned::default(), convert: Function(convert) })))
+        Self(Some(Box::new(PreviousVersion { state: Versioned::default(), convert: Opaque(convert) })))
     }
 }
 
@@ -137,7 +137,7 @@ impl<M: StateMachine> Versioned<M> {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct PreviousVersion<Old, M> {
     state: Versioned<Old>,
-    convert: Function<fn(Old) -> M>,
+    convert: Opaque<fn(Old) -> M>,
 }
 
 impl<Old: StateMachine, M: StateMachine> EarlierVersion<M> for PreviousVersion<Old, M> {
@@ -159,7 +159,7 @@ impl<Old: StateMachine, M: StateMachine> EarlierVersion<M> for PreviousVersion<O
 
     fn into_upgraded(mut self: Box<Self>) -> M {
         self.state.upgrade_to(Old::VERSION);
-        let Function(convert) = self.convert;
+        let Opaque(convert) = self.convert;
         convert(self.state.newest)
     }
 

@@ -3,7 +3,7 @@
 
 use alloc::boxed::Box;
 
-use paxos_members::{Change, Changeable, Function, Members, Objection, Roles};
+use paxos_members::{Change, Changeable, Members, Objection, Opaque, Roles};
 
 use super::{Log, Service};
 use crate::{Batch, Reply, State};
@@ -17,7 +17,7 @@ impl<R: Log + Changeable, S: State> Service<R, S> {
     /// the log until that node has caught up.
     #[must_use]
     pub fn changeable(self) -> Self {
-        Self { membership_reporter: Some(Function(R::report)), ..self }
+        Self { membership_reporter: Some(Opaque(R::report)), ..self }
     }
 }
 
@@ -25,7 +25,7 @@ impl<R: Log, S: State> Service<R, S> {
     /// Returns the response to [`Ask::Members`](crate::Ask::Members): the replica's report, or a rejection if the
     /// membership is fixed.
     pub(super) fn membership_reply(&self) -> Reply {
-        let report = self.membership_reporter.and_then(|Function(report_on)| report_on(&self.replica));
+        let report = self.membership_reporter.and_then(|Opaque(report_on)| report_on(&self.replica));
         report.map_or(Reply::Objection(Objection::Fixed), |report| Reply::Members(Box::new(report)))
     }
 
@@ -46,7 +46,7 @@ impl<R: Log, S: State> Service<R, S> {
         }
 
         // Keep the current note on the members' roles, unless the change brings its own.
-        Roles::carry(&report.configuration.members, &mut members);
+        Roles::copy_forward(&report.configuration.members, &mut members);
         let batch = Batch::of_change(&Change::To(members));
         if self.queue.push_change(token, batch) { None } else { Some(Reply::Busy) }
     }

@@ -17,7 +17,7 @@ impl<R: Log, S: State> Service<R, S> {
     ) {
         self.track_time(&Event::Receive { from, message: message.clone() }, out);
 
-        let outputs = out.inside_with_timers(|out| handler(&mut self.replica, from, message, out));
+        let outputs = out.nested_with_timers(|out| handler(&mut self.replica, from, message, out));
         for output in outputs {
             self.on_replica_output(output, out);
         }

@@ -14,11 +14,11 @@ pub(super) struct ShrinkTracker {
     /// writes arrive.
     pub(super) is_snapshot_urgent: bool,
     /// The number of times that such a snapshot has replaced a larger one.
-    pub(super) times_shrunk: u64,
+    pub(super) shrink_count: u64,
 }
 
 impl ShrinkTracker {
-    pub(super) const INITIAL: Self = Self { peak_bytes: 0, is_snapshot_urgent: false, times_shrunk: 0 };
+    pub(super) const INITIAL: Self = Self { peak_bytes: 0, is_snapshot_urgent: false, shrink_count: 0 };
 
     /// Records the state's current size. Returns whether it has shrunk by a quarter from its peak, and by enough bytes
     /// to be worth a snapshot.

@@ -30,7 +30,7 @@ impl<R: Log, S: State> Service<R, S> {
 
         let has_shrunk = self.detect_shrinking();
         let was_urgent = core::mem::take(&mut self.shrink_tracker.is_snapshot_urgent);
-        self.shrink_tracker.times_shrunk += u64::from(has_shrunk || was_urgent);
+        self.shrink_tracker.shrink_count += u64::from(has_shrunk || was_urgent);
 
         for witness in self.after_slot.iter().flat_map(|hook| &hook.witnesses) {
             witness.restored();
@@ -92,7 +92,7 @@ impl<R: Log, S: State> Service<R, S> {
         };
 
         self.snapshot_threshold = self.threshold_after(&snapshot);
-        self.shrink_tracker.times_shrunk += u64::from(self.shrink_tracker.is_snapshot_urgent);
+        self.shrink_tracker.shrink_count += u64::from(self.shrink_tracker.is_snapshot_urgent);
 
         // Start sharing immediately, because values that don't share the new snapshot's memory yet may keep an earlier,
         // larger snapshot alive. For a small snapshot, this first step covers all the values.

@@ -12,7 +12,7 @@ impl<R: Log, S: State> Service<R, S> {
     /// service has no clock, so its ticks are a leader's periodic heartbeats and its own replica's timeouts.
     pub(super) fn track_time(&mut self, event: &EventOf<R>, out: &mut EffectsOf<Self>) {
         match event {
-            Event::Receive { from, message } => match message.sign_of_life(*from) {
+            Event::Receive { from, message } => match message.chosen_report(*from) {
                 Some(heartbeat) => self.latest_heartbeat = self.latest_heartbeat.max(Some(heartbeat)),
                 None => return,
             },

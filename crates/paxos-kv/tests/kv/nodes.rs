@@ -12,7 +12,7 @@ use paxos_kv::{
 };
 use paxos_messages::{Bytes, Timed, Timeouts, Tunable as _, Tuning, multi::Record};
 use paxos_multi::Replica;
-use paxos_node::{Carried, Config as NodeConfig, Connection, Identity, Key, Node, Store};
+use paxos_node::{Config as NodeConfig, Connection, Identity, Key, Node, Store, TokenCarrying};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
 use paxos_testbed::{Deadline, Relay, WAIT_LIMIT, reserve_addresses};
@@ -23,7 +23,7 @@ use crate::{bytes, custom::Accounts};
 
 type KvService = Service<Replica<Batch>>;
 /// Carries client requests (`Ask`) to a node's service, and its responses (`Reply`) back.
-type ClientProtocol = Carried<KvService, Ask, Reply>;
+type ClientProtocol = TokenCarrying<KvService, Ask, Reply>;
 
 /// The members and quorums, as each node's identity records them.
 const MEMBERSHIP: &str = "{n1,n2,n3} 2 of 3";
@@ -70,7 +70,7 @@ impl Cluster {
             listen: listen_address,
             peers,
             durations: Box::new(|timer| Timed::length(timer, &Timeouts::default())),
-            answers: Carried::new(Request::client, Output::answer),
+            answers: TokenCarrying::new(Request::client, Output::answer),
             key: Some(self.key.clone()),
             seed: id.0.into(),
             delay: Duration::ZERO,

@@ -89,7 +89,7 @@ impl Harness {
         let config = Config { deadline, attempt: HOUR, ..Config::new([].into(), "ours".into()) };
         let nodes = [(NodeId(1), std::net::SocketAddr::from(([127, 0, 0, 1], 0)).into())].into();
         let runtime = paxos_kv::client::Runtime::start("test".into()).unwrap();
-        let client = Client::beside(nodes, &config, NodeId(1), runtime, move || Some(Arc::clone(&send_to_node)));
+        let client = Client::in_process(nodes, &config, NodeId(1), runtime, move || Some(Arc::clone(&send_to_node)));
 
         Self { client, requests, machine: Machine::with(Custom::default()), rejections: 0, polls: Arc::default() }
     }

@@ -27,7 +27,7 @@ pub(crate) enum ControlMessage {
 
 impl Heartbeat for ControlMessage {
     /// If this message is a heartbeat, returns its ballot and slot.
-    fn sign_of_life(&self, _: NodeId) -> Option<(Ballot, Slot)> {
+    fn chosen_report(&self, _: NodeId) -> Option<(Ballot, Slot)> {
         if let Self::Heartbeat(ballot, chosen) = self { Some((*ballot, *chosen)) } else { None }
     }
 }

@@ -390,7 +390,7 @@ fn a_state_that_has_shrunk_is_snapshotted_without_further_writes() {
         let requests = node.take_replica_requests();
         assert_eq!(requests.len(), usize::from(expects_snapshot));
         assert!(requests.iter().all(is_small_snapshot));
-        assert_eq!(node.service.times_shrunk(), u64::from(expects_snapshot));
+        assert_eq!(node.service.shrink_count(), u64::from(expects_snapshot));
     }
 }
 

@@ -264,7 +264,7 @@ impl<P: Replica> Load<P> for Progress {
     }
 
     /// Called when all faults have ended. There is nothing to do.
-    fn mended(&mut self, _: Duration) {}
+    fn on_faults_end(&mut self, _: Duration) {}
 
     fn has_recovered(&self, _: NodeSet, _: &World<P>) -> bool {
         true

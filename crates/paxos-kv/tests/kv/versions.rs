@@ -183,8 +183,8 @@ fn an_old_log_needs_the_version_that_wrote_it() {
 
 #[test]
 fn a_version_must_keep_the_commands_of_the_previous_one() {
-    assert_eq!(Program::of::<V3>().mistake(), None);
-    assert!(Program::of::<V3WithoutMore>().mistake().unwrap().contains("`More` was removed"));
+    assert_eq!(Program::of::<V3>().incompatibility(), None);
+    assert!(Program::of::<V3WithoutMore>().incompatibility().unwrap().contains("`More` was removed"));
 }
 
 /// A node part (the unreplicated companion of a state machine) that counts the notes and proposes the new `More`

@@ -1,15 +1,15 @@
 //! Catching up: fetches missing values from other nodes, one *page* at a time. A page is the reply to one `Fetch`, and
-//! holds either up to [`PAGE`] values or up to [`PARTS`] parts of a snapshot.
+//! holds either up to [`SLOTS_PER_FETCH`] values or up to [`PARTS_PER_FETCH`] parts of a snapshot.
 //!
 //! A learner that detects loss uses `selective.rs` to decide what to request. Both kinds receive snapshots here.
 
 use paxos_messages::{
     Slot,
-    multi::{Effects, Incoming, Message, PART, PARTS, Patience, Record, SnapshotPart},
+    multi::{Effects, MAX_PART_BYTES, Message, PARTS_PER_FETCH, Record, RetryBackoff, SnapshotAssembler, SnapshotPart},
 };
 use paxos_process::{NodeId, NodeSet, Value};
 
-use super::{Learner, PAGE, held::Held, transfers::is_opening_part};
+use super::{Learner, SLOTS_PER_FETCH, held::Held, transfers::is_opening_part};
 
 /// The values that this node has requested: all slots below `until`, or the first `bytes` bytes of a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -20,7 +20,7 @@ pub(super) struct Fetching {
     /// The slots learned and snapshot bytes received as of the last call of `fetch` or `fetch_again`.
     progress: (Slot, u64),
     /// The backoff that decides when the request is retried.
-    patience: Patience,
+    backoff: RetryBackoff,
 }
 
 impl<V: Value> Learner<V> {
@@ -47,7 +47,7 @@ impl<V: Value> Learner<V> {
             return self.fetch_selectively(targets, out);
         }
 
-        let backoff = self.fetching.take().map_or_else(Patience::default, |page| page.patience);
+        let backoff = self.fetching.take().map_or_else(RetryBackoff::default, |page| page.backoff);
         if self.is_behind() && !targets.is_empty() {
             if self.log.cannot_resume_from(targets) {
                 self.log.discard_partial_snapshot(); // another node's copy of the snapshot may have different bytes
@@ -56,7 +56,7 @@ impl<V: Value> Learner<V> {
             // Nothing has been requested yet beyond what this node already has.
             let until = self.learned();
             let progress = self.progress();
-            self.fetching = Some(Fetching { until, bytes: progress.1, progress, patience: backoff });
+            self.fetching = Some(Fetching { until, bytes: progress.1, progress, backoff });
             self.request_next_page(targets, out);
         }
     }
@@ -71,7 +71,7 @@ impl<V: Value> Learner<V> {
             None => (page.until, next_known.map_or(Held::Nothing, Held::Value)),
         };
 
-        page.until = Slot(page.until.0.saturating_add(PAGE)).min(next_known.unwrap_or(Slot::END));
+        page.until = Slot(page.until.0.saturating_add(SLOTS_PER_FETCH)).min(next_known.unwrap_or(Slot::END));
         page.bytes += PAGE_BYTES;
         out.send(targets, Message::Fetch { from: first_slot, partial: already_held.to_partial() });
     }
@@ -90,7 +90,7 @@ impl<V: Value> Learner<V> {
     }
 
     /// Retries the fetch from the nodes in `targets`, unless the rest of a reply may still be in flight (see
-    /// [`Patience`] for the timeout). Call this at regular intervals.
+    /// [`RetryBackoff`] for the timeout). Call this at regular intervals.
     pub fn fetch_again(&mut self, targets: NodeSet, out: &mut Effects<V>) {
         if self.requests.is_enabled {
             return self.retry_lost(targets, out);
@@ -99,7 +99,7 @@ impl<V: Value> Learner<V> {
         let progress = self.progress();
         let is_lost = self.fetching.as_mut().is_none_or(|page| {
             let previous = core::mem::replace(&mut page.progress, progress);
-            page.patience.is_over(previous != progress)
+            page.backoff.should_retry(previous != progress)
         });
 
         if is_lost {
@@ -111,7 +111,7 @@ impl<V: Value> Learner<V> {
 
     /// Continues the transfer after a reply from node `from`. It requests the next page before the earlier ones have
     /// fully arrived, so that the link is never idle, and ends the transfer once no values are missing.
-    pub fn turn_page(&mut self, from: NodeId, out: &mut Effects<V>) {
+    pub fn continue_fetch(&mut self, from: NodeId, out: &mut Effects<V>) {
         if self.requests.is_enabled {
             return self.on_reply(from, out);
         }
@@ -132,7 +132,7 @@ impl<V: Value> Learner<V> {
             page.bytes - received_bytes <= PREFETCH_THRESHOLD_BYTES && page.bytes < self.log.incoming_size()
         } else {
             let is_next_value_known = self.open.first_chosen() == Some(page.until);
-            page.until.0 - learned.0 <= PAGE / 2 && page.until < self.goal && !is_next_value_known
+            page.until.0 - learned.0 <= SLOTS_PER_FETCH / 2 && page.until < self.goal && !is_next_value_known
         };
         if needs_next_page {
             self.request_next_page(sender, out);
@@ -148,7 +148,7 @@ impl<V: Value> Learner<V> {
         make_record: impl Fn(SnapshotPart) -> Record<V>,
         out: &mut Effects<V>,
     ) {
-        if part.offset == 0 && !Incoming::new().take(&part) {
+        if part.offset == 0 && !SnapshotAssembler::new().add_part(&part) {
             return; // a part that can't start a snapshot must not end a transfer
         }
 
@@ -177,7 +177,7 @@ impl<V: Value> Learner<V> {
 
         self.add_snapshot_part(part, make_record, out);
         self.log.transfers.set_sender(self.log.partial_snapshot().map(|_| from));
-        if is_opening { self.fetch(sender, out) } else { self.turn_page(from, out) }
+        if is_opening { self.fetch(sender, out) } else { self.continue_fetch(from, out) }
     }
 
     /// Adds one part of a snapshot. Once the last part arrives, the snapshot replaces all slots below its `upto`.
@@ -216,6 +216,6 @@ impl<V: Value> Learner<V> {
 }
 
 /// The number of snapshot bytes in the reply to one `Fetch`.
-const PAGE_BYTES: u64 = (PART * PARTS) as u64;
+const PAGE_BYTES: u64 = (MAX_PART_BYTES * PARTS_PER_FETCH) as u64;
 /// The learner requests more of a snapshot as soon as no more than this many bytes are in flight.
 const PREFETCH_THRESHOLD_BYTES: u64 = 3 * PAGE_BYTES;

@@ -11,7 +11,9 @@ use alloc::vec::Vec;
 
 use paxos_messages::{
     Bytes, SharedSlots, Slot, Vote,
-    multi::{Effects, Entry, Incoming, Message, Output, PART, Record, SnapshotPart, Snapshots, next_parts},
+    multi::{
+        Effects, Entry, MAX_PART_BYTES, Message, Output, Record, SnapshotAssembler, SnapshotPart, Snapshots, next_parts,
+    },
 };
 use paxos_process::{NodeId, NodeSet, Value};
 
@@ -32,7 +34,7 @@ pub(super) struct Log<V> {
     /// The number of recent slots to keep for slow members even though a snapshot covers them.
     retain: u64,
     /// A snapshot that is being received.
-    incoming: Incoming,
+    incoming: SnapshotAssembler,
     /// The slot after the last learned value.
     pub(super) end: Slot,
     /// The snapshot transfers in progress, to and from this node.
@@ -49,7 +51,7 @@ impl<V: Value> Log<V> {
             snapshots: Snapshots::new(),
             everywhere: Slot(0),
             retain,
-            incoming: Incoming::new(),
+            incoming: SnapshotAssembler::new(),
             end: Slot(0),
             transfers: Transfers::NONE,
         }
@@ -62,7 +64,7 @@ impl<V: Value> Log<V> {
 
     /// The learned values from `slot` onwards.
     fn values_from(&self, slot: Slot) -> impl Iterator<Item = (Slot, Entry<V>)> {
-        self.values.from(slot).map(|(slot, vote)| (slot, vote.value.clone()))
+        self.values.iter_from(slot).map(|(slot, vote)| (slot, vote.value.clone()))
     }
 
     /// Moves the values below `end`, which are now chosen, from `proposed` into the log and delivers them. Also writes
@@ -75,7 +77,7 @@ impl<V: Value> Log<V> {
         out: &mut Effects<V>,
     ) {
         proposed.move_below(end, &mut self.values, |first, votes| {
-            let values = || first.and_later().zip(votes.iter().map(|vote| vote.value.clone()));
+            let values = || first.onwards().zip(votes.iter().map(|vote| vote.value.clone()));
             if !is_recorded {
                 out.records.extend(values().map(|(slot, value)| Record::Learned(slot, value)));
             }
@@ -83,7 +85,7 @@ impl<V: Value> Log<V> {
         });
 
         self.end = end;
-        self.incoming.forget_to(end); // a snapshot up to here is no longer needed
+        self.incoming.discard_if_covered(end); // a snapshot up to here is no longer needed
         if self.partial_snapshot().is_none() {
             self.transfers.set_sender(None);
         }
@@ -105,7 +107,7 @@ impl<V: Value> Log<V> {
 
     /// Stores the application's snapshot of the slots below `upto`, unless it is outdated or too large to send.
     pub(super) fn compact(&mut self, upto: Slot, state: Bytes) {
-        if upto > self.snapshot_end() && Incoming::may_travel(&state) {
+        if upto > self.snapshot_end() && SnapshotAssembler::fits_size_limit(&state) {
             self.snapshots.add(upto, state);
             self.truncate();
         }
@@ -115,7 +117,7 @@ impl<V: Value> Log<V> {
     pub(super) fn note_learned_by_all(&mut self, slot: Slot) {
         if slot > self.everywhere {
             self.everywhere = slot;
-            self.snapshots.learned_by_all(slot);
+            self.snapshots.note_learned_by_all(slot);
             self.truncate();
         }
     }
@@ -166,11 +168,11 @@ impl<V: Value> Log<V> {
                 }
             }
             // Record that a node is receiving this snapshot, so that a newer one doesn't replace it too early.
-            return self.snapshots.read(upto);
+            return self.snapshots.note_snapshot_fetch(upto);
         }
 
         // Record which slots a node is receiving, so that they aren't removed.
-        self.snapshots.read_log(first_slot);
+        self.snapshots.note_log_fetch(first_slot);
         for slot in (first_slot.0..self.page_end(first_slot, partial).0).map(Slot) {
             if let Some(value) = self.value(slot) {
                 out.send(to, Message::Learn { slot, value: value.clone() });
@@ -178,14 +180,14 @@ impl<V: Value> Log<V> {
         }
     }
 
-    /// The slot after the page of values that starts at `first_slot`. The page ends with the log, after [`PAGE`] slots,
-    /// or at a value that the requester already has, whichever comes first.
+    /// The slot after the page of values that starts at `first_slot`. The page ends with the log, after
+    /// [`SLOTS_PER_FETCH`] slots, or at a value that the requester already has, whichever comes first.
     pub(super) fn page_end(&self, first_slot: Slot, partial: Option<(Slot, u64)>) -> Slot {
         let end = match Held::from_partial(partial) {
             Held::Value(slot) => slot,
             Held::Nothing | Held::Snapshot { .. } => Slot::END,
         };
-        self.end.min(end).min(Slot(first_slot.0.saturating_add(PAGE)))
+        self.end.min(end).min(Slot(first_slot.0.saturating_add(SLOTS_PER_FETCH)))
     }
 
     /// The slot of the snapshot that is being received, and the number of bytes that have arrived.
@@ -195,7 +197,7 @@ impl<V: Value> Log<V> {
 
     /// Discards the parts received so far.
     pub(super) fn discard_partial_snapshot(&mut self) {
-        self.incoming = Incoming::new();
+        self.incoming = SnapshotAssembler::new();
         self.transfers.set_sender(None);
     }
 
@@ -212,13 +214,13 @@ impl<V: Value> Log<V> {
     /// Adds `part` if this node needs the snapshot and the part follows on from the previous ones. Returns whether it
     /// was added.
     pub(super) fn add_part(&mut self, part: &SnapshotPart) -> bool {
-        part.upto > self.end && self.incoming.take(part)
+        part.upto > self.end && self.incoming.add_part(part)
     }
 
     /// If the incoming snapshot is complete, installs it in place of the old snapshot and all values. Returns whether
     /// it was complete.
     pub(super) fn install_if_complete(&mut self) -> bool {
-        let Some((upto, state)) = self.incoming.complete() else { return false };
+        let Some((upto, state)) = self.incoming.take_if_complete() else { return false };
 
         self.snapshots = Snapshots::new();
         self.snapshots.add(upto, state);
@@ -234,7 +236,7 @@ impl<V: Value> Log<V> {
     /// far, because later records contain only the remaining parts.
     pub(super) fn checkpoint(&self) -> Vec<Record<V>> {
         let snapshot = self.snapshots.newest().into_iter();
-        let snapshot_parts = snapshot.flat_map(|(upto, state)| SnapshotPart::cut(*upto, state, 0, PART));
+        let snapshot_parts = snapshot.flat_map(|(upto, state)| SnapshotPart::split(*upto, state, 0, MAX_PART_BYTES));
         let values = self.values_from(self.snapshot_end()).map(|(slot, value)| Record::Learned(slot, value));
         let incoming_parts = self.incoming.parts().map(Record::Snapshot);
         snapshot_parts.map(Record::Snapshot).chain(values).chain(incoming_parts).collect()
@@ -243,4 +245,4 @@ impl<V: Value> Log<V> {
 
 /// The maximum number of slots in the reply to one `Fetch`. By default, a leader keeps the same number of slots in
 /// flight, so a node that fetches one page at a time can keep up with it.
-pub const PAGE: u64 = 64;
+pub const SLOTS_PER_FETCH: u64 = 64;

@@ -48,7 +48,7 @@ mod tests {
         let members = Bytes::from(&b"members"[..]);
         let mut out = Effects::new();
         // The snapshot fits in a single part.
-        let part = SnapshotPart::cut(Slot(5), &Bytes::from(&b"state"[..]), 0, 8).next().unwrap();
+        let part = SnapshotPart::split(Slot(5), &Bytes::from(&b"state"[..]), 0, 8).next().unwrap();
 
         learner.receive_snapshot(NodeId(1), part.clone(), members.clone(), &mut out);
         assert_eq!(out.records, [Record::SnapshotAndMembers(part.clone(), members.clone())]);

@@ -149,7 +149,7 @@ impl OpenSlots {
         // Fill the gaps between the existing tallies with new ones.
         let mut gap = slots.start;
         while gap < slots.end {
-            let next_tally = self.tallies.from(gap).next().filter(|(first, _)| *first < slots.end);
+            let next_tally = self.tallies.iter_from(gap).next().filter(|(first, _)| *first < slots.end);
             let (first, end) = next_tally.map_or((slots.end, slots.end), |(first, tally)| (first, tally.end));
             if gap < first {
                 self.tallies.insert(gap, Tally::new(ballot, first));

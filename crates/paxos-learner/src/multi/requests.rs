@@ -2,18 +2,18 @@
 //! it requests next.
 //!
 //! The learner fetches numbered *items*. These are slots or, while it receives a snapshot, the snapshot's parts. A
-//! *page* is the reply to one `Fetch`: up to [`PAGE`] slots or [`PARTS`] parts.
+//! *page* is the reply to one `Fetch`: up to [`SLOTS_PER_FETCH`] slots or [`PARTS_PER_FETCH`] parts.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::hash::{Hash, Hasher};
 
 use paxos_messages::{
     Slot,
-    multi::{Outstanding, PART, PARTS, SnapshotPart},
+    multi::{MAX_PART_BYTES, Outstanding, PARTS_PER_FETCH, SnapshotPart},
 };
 use paxos_process::{NodeId, NodeSet};
 
-use super::{PAGE, held::Held};
+use super::{SLOTS_PER_FETCH, held::Held};
 
 /// The state of a learner's requests for missing items.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -43,7 +43,8 @@ struct Layout {
     upto: Slot,
     /// The size of the snapshot in bytes.
     total: u64,
-    /// The length of the short first part (see `transfers.rs`), or 0. Item `n` starts at byte `base_offset + n * PART`.
+    /// The length of the short first part (see `transfers.rs`), or 0. Item `n` starts at byte `base_offset + n *
+    /// MAX_PART_BYTES`.
     base_offset: u64,
 }
 
@@ -138,7 +139,7 @@ impl Requests {
     /// Records that the rest of a snapshot's first page is in flight, in reply to a request for slots.
     pub(super) fn expect_first_page(&mut self) {
         let Some(layout) = self.layout else { return };
-        while self.next_item < layout.item_count().min(PARTS as u64) {
+        while self.next_item < layout.item_count().min(PARTS_PER_FETCH as u64) {
             self.outstanding.sent(self.next_item);
             self.next_item += 1;
         }
@@ -163,8 +164,8 @@ impl Requests {
     pub(super) fn next_slot(&mut self, goal: Slot) -> Option<Slot> {
         let in_flight = self.outstanding.in_flight() as u64;
         let unsent = self.unsent.len() as u64;
-        let has_capacity = in_flight + MIN_BATCH_SLOTS <= PAGE
-            && in_flight + unsent < PAGE
+        let has_capacity = in_flight + MIN_BATCH_SLOTS <= SLOTS_PER_FETCH
+            && in_flight + unsent < SLOTS_PER_FETCH
             && self.outstanding.items().len() <= MAX_OUTSTANDING_SLOTS;
         if self.layout.is_some() || !has_capacity || self.next_item >= goal.0 {
             return None;
@@ -208,8 +209,8 @@ impl Requests {
     /// Returns the first part of the next page to request. A request for parts has no end, so its reply is always a
     /// whole page, which may include parts that have already arrived.
     fn next_page_of_parts(&mut self, layout: Layout) -> Option<u64> {
-        let has_capacity =
-            self.outstanding.items().len() + PARTS <= MAX_PARTS_IN_FLIGHT && self.early_parts.len() < MAX_EARLY_PARTS;
+        let has_capacity = self.outstanding.items().len() + PARTS_PER_FETCH <= MAX_PARTS_IN_FLIGHT
+            && self.early_parts.len() < MAX_EARLY_PARTS;
         // Lost parts come first. New ones are requested only within the limits.
         let first = match self.unsent.first() {
             Some(lost_item) => *lost_item,
@@ -217,7 +218,7 @@ impl Requests {
             None => return None,
         };
 
-        let end = layout.item_count().min(first + PARTS as u64);
+        let end = layout.item_count().min(first + PARTS_PER_FETCH as u64);
         for item in first..end {
             self.unsent.remove(&item);
             if item >= self.next_item || self.outstanding.contains(item) {
@@ -250,14 +251,14 @@ impl Hash for Requests {
 
 /// The learner waits until it has capacity for this many slots before it requests more. With several requests in
 /// flight, a lost one is overtaken by the next instead of causing a timeout.
-const MIN_BATCH_SLOTS: u64 = PAGE / 4;
+const MIN_BATCH_SLOTS: u64 = SLOTS_PER_FETCH / 4;
 /// The learner requests no further slots while more than this many are outstanding, including the overtaken ones.
-const MAX_OUTSTANDING_SLOTS: usize = 3 * PAGE as usize;
+const MAX_OUTSTANDING_SLOTS: usize = 3 * SLOTS_PER_FETCH as usize;
 /// For how many heartbeat intervals a leader counts as lagging after a late proposal. With the default timeouts, that
 /// is about one election timeout.
 const LAGGING_INTERVALS: u8 = 8;
-const PART_BYTES: u64 = PART as u64;
+const PART_BYTES: u64 = MAX_PART_BYTES as u64;
 /// The maximum number of snapshot parts that have been requested but haven't arrived.
-const MAX_PARTS_IN_FLIGHT: usize = 4 * PARTS;
+const MAX_PARTS_IN_FLIGHT: usize = 4 * PARTS_PER_FETCH;
 /// The learner requests no further parts while this many wait behind a gap, because it writes them all in one step.
 const MAX_EARLY_PARTS: usize = 4 * MAX_PARTS_IN_FLIGHT;

@@ -12,7 +12,7 @@ mod selective;
 use alloc::{collections::VecDeque, vec, vec::Vec};
 
 use chacha20::ChaCha8Rng;
-use paxos_messages::multi::{PART, PARTS, SnapshotPart};
+use paxos_messages::multi::{MAX_PART_BYTES, PARTS_PER_FETCH, SnapshotPart};
 use paxos_process::{NodeId, NodeSet, Outgoing};
 use rand::{RngExt, SeedableRng};
 
@@ -364,10 +364,10 @@ fn a_restarted_learner_knows_all_values_after_the_next_mark() {
                 0 | 1 => {
                     // A replica does the same when its acceptor votes.
                     records.push(Record::Accepted(slot, Vote { ballot: BALLOTS[0], value: value.clone() }));
-                    original.proposal(slot, BALLOTS[0], value, true);
+                    original.on_proposal(slot, BALLOTS[0], value, true);
                     original.mark_chosen_below(BALLOTS[0], chosen, &mut out);
                 }
-                2 => original.vote(NodeId(rng.random_range(1..=3)), slot, BALLOTS[0], &mut out),
+                2 => original.on_vote(NodeId(rng.random_range(1..=3)), slot, BALLOTS[0], &mut out),
                 3 => out = receive(&mut original, LEADER, Message::Learn { slot, value }),
                 4 => out = receive(&mut original, LEADER, heartbeat(BALLOTS[0], chosen)),
                 _ => {
@@ -447,7 +447,7 @@ fn a_learner_survives_extreme_values_in_messages() {
         for position in 0..3_u32 {
             let message = messages[sequence / count.pow(position) % count].clone();
             let out = receive(&mut learner, LEADER, message);
-            assert!(out.sends.len() <= PAGE as usize && out.outputs.len() <= 4);
+            assert!(out.sends.len() <= SLOTS_PER_FETCH as usize && out.outputs.len() <= 4);
         }
 
         let mut out = Effects::new();
@@ -507,12 +507,12 @@ fn a_learner_records_a_value_unless_its_acceptor_already_has() {
     let record = Record::Learned(Slot(0), command(0));
     let mut learner = new_learner();
     // The last argument says that the local acceptor has recorded the value in its vote.
-    learner.proposal(Slot(0), BALLOTS[0], command(0), true);
+    learner.on_proposal(Slot(0), BALLOTS[0], command(0), true);
     assert!(!receive(&mut learner, LEADER, heartbeat(BALLOTS[0], Slot(1))).records.contains(&record));
 
     // Here the acceptor has voted for a different value from the chosen one.
     let mut learner = new_learner();
-    learner.proposal(Slot(0), BALLOTS[0], command(9), true);
+    learner.on_proposal(Slot(0), BALLOTS[0], command(9), true);
     let out = receive(&mut learner, LEADER, Message::Learn { slot: Slot(0), value: command(0) });
     assert_eq!(out.records, [record], "the vote has lost");
 }
@@ -521,9 +521,9 @@ fn a_learner_records_a_value_unless_its_acceptor_already_has() {
 #[test]
 fn a_learner_does_not_record_a_value_that_its_acceptor_recorded_after_the_mark() {
     let mut learner = new_learner();
-    learner.proposal(Slot(1), BALLOTS[0], command(1), false);
+    learner.on_proposal(Slot(1), BALLOTS[0], command(1), false);
     receive(&mut learner, LEADER, heartbeat(BALLOTS[0], Slot(2)));
-    learner.proposal(Slot(1), BALLOTS[0], command(1), true);
+    learner.on_proposal(Slot(1), BALLOTS[0], command(1), true);
 
     let out = receive(&mut learner, LEADER, Message::Learn { slot: Slot(0), value: command(0) });
     assert_eq!(learner.learned(), Slot(2));

@@ -1,5 +1,5 @@
 //! Prevents parts of two different snapshots from being mixed during a transfer. A snapshot is sent in parts of up to
-//! [`PART`] bytes.
+//! [`MAX_PART_BYTES`] bytes.
 //!
 //! Two snapshots of the same slot can have the same state and size but different bytes, such as two encodings of a hash
 //! map. A part doesn't identify which of them it belongs to. Unless the application declares that its snapshots are
@@ -17,7 +17,7 @@ use alloc::collections::BTreeMap;
 
 use paxos_messages::{
     Bytes, Slot,
-    multi::{PART, SnapshotPart},
+    multi::{MAX_PART_BYTES, SnapshotPart},
 };
 use paxos_process::{NodeId, NodeSet};
 
@@ -63,14 +63,14 @@ impl Transfers {
         state: &Bytes,
         offset: u64,
     ) -> Option<SnapshotPart> {
-        if self.snapshots_are_equal || state.len() <= PART {
+        if self.snapshots_are_equal || state.len() <= MAX_PART_BYTES {
             return None;
         }
 
         let sent_length = self.started.get(&receiver).filter(|(slot, _)| *slot == upto).map(|(_, length)| *length);
         let length = match sent_length {
             // The offset lines up with the first part that this node sent, so the transfer continues.
-            Some(length) if offset % PART as u64 == length as u64 => return None,
+            Some(length) if offset % MAX_PART_BYTES as u64 == length as u64 => return None,
             _ if offset != 0 => 0, // rule 2: an empty part makes the receiver start over
             // The receiver is starting from the beginning, so send or resend the first part (rule 3).
             Some(length) => length,
@@ -84,8 +84,8 @@ impl Transfers {
     }
 }
 
-/// Rule 3: returns the length of a snapshot's first part, from 1 to `PART - 1`. The multiplier comes from Knuth's
-/// multiplicative hashing.
+/// Rule 3: returns the length of a snapshot's first part, from 1 to `MAX_PART_BYTES - 1`. The multiplier comes from
+/// Knuth's multiplicative hashing.
 fn first_length(state: &Bytes) -> usize {
     let mix = |hash: u64, word: u64| (hash.rotate_left(29) ^ word).wrapping_mul(0x9e37_79b9_7f4a_7c15);
     // Hash the snapshot eight bytes at a time, followed by the remaining bytes.
@@ -93,12 +93,12 @@ fn first_length(state: &Bytes) -> usize {
     let words = words.iter().map(|word| u64::from_le_bytes(*word));
     let hash = words.chain(remaining_bytes.iter().map(|byte| u64::from(*byte))).fold(1, mix);
     // Use the upper half of the hash, which the multiplication mixes best.
-    1 + (hash >> 32) as usize % (PART - 1)
+    1 + (hash >> 32) as usize % (MAX_PART_BYTES - 1)
 }
 
 /// Whether this is an opening part: a short or empty first part that is the entire reply to a request (rules 2 and 3).
 pub(super) fn is_opening_part(part: &SnapshotPart) -> bool {
-    part.offset == 0 && part.part.len() < PART && part.total > PART as u64
+    part.offset == 0 && part.part.len() < MAX_PART_BYTES && part.total > MAX_PART_BYTES as u64
 }
 
 /// After this many unanswered retries, a receiver discards its parts and asks another node.

@@ -15,7 +15,7 @@ use super::Learner;
 impl<V: Value> Learner<V> {
     /// Adds a proposal, unless its slot is already learned. `has_voted` is true if the acceptor on this node has
     /// already recorded the value in its vote.
-    pub fn proposal(&mut self, slot: Slot, ballot: Ballot, value: Entry<V>, has_voted: bool) {
+    pub fn on_proposal(&mut self, slot: Slot, ballot: Ballot, value: Entry<V>, has_voted: bool) {
         if self.is_open(slot) {
             self.requests.on_proposal(ballot.node, slot, self.goal);
 
@@ -28,8 +28,8 @@ impl<V: Value> Learner<V> {
         }
     }
 
-    /// Adds a batch of proposals for consecutive slots, as [`proposal`](Self::proposal) does for one.
-    pub fn proposals(&mut self, proposals: &Proposals<V>, has_voted: bool) {
+    /// Adds a batch of proposals for consecutive slots, as [`on_proposal`](Self::on_proposal) does for one.
+    pub fn on_proposals(&mut self, proposals: &Proposals<V>, has_voted: bool) {
         let slots = self.trim_learned(proposals.slots());
         self.requests.on_proposal(proposals.ballot().node, slots.start, self.goal.min(slots.end));
 
@@ -42,14 +42,14 @@ impl<V: Value> Learner<V> {
     }
 
     /// Counts an acceptor's vote for the proposal in this slot and ballot.
-    pub fn vote(&mut self, voter: NodeId, slot: Slot, ballot: Ballot, out: &mut Effects<V>) {
+    pub fn on_vote(&mut self, voter: NodeId, slot: Slot, ballot: Ballot, out: &mut Effects<V>) {
         if self.is_open(slot) {
-            self.votes(voter, slot..slot.next(), ballot, out);
+            self.on_votes(voter, slot..slot.next(), ballot, out);
         }
     }
 
     /// Counts an acceptor's votes in this ballot, one for each of `slots`.
-    pub fn votes(&mut self, voter: NodeId, slots: Range<Slot>, ballot: Ballot, out: &mut Effects<V>) {
+    pub fn on_votes(&mut self, voter: NodeId, slots: Range<Slot>, ballot: Ballot, out: &mut Effects<V>) {
         let slots = self.trim_learned(slots);
         let values = &mut self.proposed;
         self.open.count_votes(voter, slots, ballot, &self.quorums, |slots| values.forget(slots));

@@ -9,12 +9,12 @@ use crate::{Ballot, Slot};
 pub trait Heartbeat {
     /// If this message is a heartbeat or a similar report, returns the leader's ballot and the first slot that `sender`
     /// doesn't know to be chosen. In a leaderless protocol, the ballot is always the same.
-    fn sign_of_life(&self, sender: NodeId) -> Option<(Ballot, Slot)>;
+    fn chosen_report(&self, sender: NodeId) -> Option<(Ballot, Slot)>;
 }
 
 /// In Multi-Paxos, only [`Message::Heartbeat`] counts. Its ballot already identifies the sender.
 impl<V> Heartbeat for Message<V> {
-    fn sign_of_life(&self, _: NodeId) -> Option<(Ballot, Slot)> {
+    fn chosen_report(&self, _: NodeId) -> Option<(Ballot, Slot)> {
         if let Self::Heartbeat { ballot, chosen, .. } = self { Some((*ballot, *chosen)) } else { None }
     }
 }

@@ -2,7 +2,7 @@
 
 use alloc::collections::{BTreeMap, BTreeSet};
 
-use super::Patience;
+use super::RetryBackoff;
 
 /// Tracks the numbered items that a node is waiting for, such as slots or parts of a snapshot, and decides which of
 /// them to retry. See [`Tuning::detects_loss`](crate::Tuning::detects_loss).
@@ -12,9 +12,9 @@ use super::Patience;
 ///
 /// - **An item is overtaken** by one that was sent later. It is probably lost, so the node retries it promptly.
 /// - **Nothing arrives.** The items may still be queued, and copies would only lengthen the queue. The node backs off
-///   (see [`Patience`]) and retries only the first and the last item, along with any that have been overtaken before.
-///   If all items were lost, the last one now overtakes the others. If only the first one arrives, the next timeout
-///   retries a limited number of items from the front.
+///   (see [`RetryBackoff`]) and retries only the first and the last item, along with any that have been overtaken
+///   before. If all items were lost, the last one now overtakes the others. If only the first one arrives, the next
+///   timeout retries a limited number of items from the front.
 ///
 /// Items must first be sent in the order of their numbers. A protocol has no clock, so the node calls
 /// [`tick`](Self::tick) at regular intervals, and all times are measured in these ticks.
@@ -39,7 +39,7 @@ pub struct Outstanding {
     /// at the front has arrived in between.
     second_item_at_timeout: Option<u64>,
     /// Decides how many silent ticks count as a timeout.
-    backoff: Patience,
+    backoff: RetryBackoff,
 }
 
 /// The retry state of one outstanding item.
@@ -68,7 +68,7 @@ impl Outstanding {
             round_trip_ticks: 0,
             has_heard_since_tick: false,
             second_item_at_timeout: None,
-            backoff: Patience::NEW,
+            backoff: RetryBackoff::NEW,
         }
     }
 
@@ -146,7 +146,7 @@ impl Outstanding {
             return false;
         }
 
-        let has_timed_out = self.backoff.is_over(self.has_heard_since_tick);
+        let has_timed_out = self.backoff.should_retry(self.has_heard_since_tick);
         let first_item = self.items.keys().next().copied();
         let last_item = self.items.keys().next_back().copied();
 

@@ -10,7 +10,7 @@
 //! │ snapshot   │ and in the log  │                 │
 //! ```
 
-use super::{PART, PARTS, SnapshotPart};
+use super::{MAX_PART_BYTES, PARTS_PER_FETCH, SnapshotPart};
 use crate::{Bytes, Slot};
 
 /// The snapshots of a log. `P` is a snapshot's position, which consists of the first slot that it doesn't cover and
@@ -105,17 +105,17 @@ impl<P: Copy + Into<Slot>> Snapshots<P> {
     }
 
     /// Records that a node is receiving the snapshot up to slot `upto`.
-    pub fn read(&mut self, upto: Slot) {
+    pub fn note_snapshot_fetch(&mut self, upto: Slot) {
         if upto == self.covered() {
             self.is_read = true;
         } else {
-            self.read_log(upto);
+            self.note_log_fetch(upto);
         }
     }
 
     /// Records that a node is receiving the slots from `first_slot` on. If the newest snapshot covers that slot, the
     /// node becomes the reader or keeps the existing one active.
-    pub fn read_log(&mut self, first_slot: Slot) {
+    pub fn note_log_fetch(&mut self, first_slot: Slot) {
         if first_slot < self.covered() {
             let new_reader = Reader { snapshot: None, from: first_slot, goes_on: true, newer: 0 };
             self.reader.get_or_insert(new_reader).goes_on = true;
@@ -124,7 +124,7 @@ impl<P: Copy + Into<Slot>> Snapshots<P> {
 
     /// Records that all members have learned every slot below `slot`. If the newest snapshot doesn't go beyond that
     /// point, no node needs an older one.
-    pub fn learned_by_all(&mut self, slot: Slot) {
+    pub fn note_learned_by_all(&mut self, slot: Slot) {
         if self.covered() <= slot {
             self.reader = None;
         }
@@ -147,8 +147,9 @@ impl<P: Copy + Into<Slot>> Default for Snapshots<P> {
 }
 
 /// The parts of a snapshot to send in response to one request, starting at byte `offset`.
+#[doc(hidden)]
 pub fn next_parts(upto: Slot, state: &Bytes, offset: u64) -> impl Iterator<Item = SnapshotPart> + use<> {
-    SnapshotPart::cut(upto, state, offset, PART).take(PARTS)
+    SnapshotPart::split(upto, state, offset, MAX_PART_BYTES).take(PARTS_PER_FETCH)
 }
 
 /// The number of older snapshots whose following slots the log retains for slow members. An application takes a
@@ -184,7 +185,7 @@ mod tests {
     fn resume_transfer(snapshots: &mut Snapshots<Slot>, upto: u64) -> Option<(u64, u64)> {
         let (slot, state, offset) = snapshots.select(Some((Slot(upto), 2)))?;
         assert_eq!(*state, state_at(slot.0));
-        snapshots.read(slot);
+        snapshots.note_snapshot_fetch(slot);
         Some((slot.0, offset))
     }
 
@@ -215,7 +216,7 @@ mod tests {
             if reads_snapshot {
                 resume_transfer(&mut snapshots, 10);
             } else {
-                snapshots.read_log(Slot(7));
+                snapshots.note_log_fetch(Slot(7));
             }
 
             let first_needed = if reads_snapshot { 10 } else { 7 };
@@ -224,15 +225,15 @@ mod tests {
 
             for (read_slot, newer_slot) in [(12, 30), (15, 40)] {
                 if is_active {
-                    snapshots.read_log(Slot(read_slot));
+                    snapshots.note_log_fetch(Slot(read_slot));
                 }
                 snapshots.add(Slot(newer_slot), state_at(newer_slot));
             }
             assert_eq!(snapshots.floor(Slot(99)), Slot(if is_active { first_needed } else { 99 }), "{reads_snapshot}");
 
-            snapshots.learned_by_all(Slot(39));
+            snapshots.note_learned_by_all(Slot(39));
             assert_eq!(snapshots.floor(Slot(99)), Slot(if is_active { first_needed } else { 99 }), "a node lacks s39");
-            snapshots.learned_by_all(Slot(40));
+            snapshots.note_learned_by_all(Slot(40));
             assert_eq!(snapshots.floor(Slot(99)), Slot(99));
         }
     }

@@ -36,7 +36,7 @@ fn snapshot_parts_cover_all_bytes_from_the_offset() {
     let state: Bytes = b"abcdefg".as_slice().into();
     // Each expected part is written as `OFFSET:BYTES`.
     let assert_parts = |offset: u64, part_size: usize, expected: &[&str]| {
-        let parts: Vec<_> = SnapshotPart::cut(Slot(4), &state, offset, part_size).collect();
+        let parts: Vec<_> = SnapshotPart::split(Slot(4), &state, offset, part_size).collect();
         let texts: Vec<_> = parts.iter().map(|part| format!("{}:{}", part.offset, part.part)).collect();
         assert_eq!(texts, expected);
         assert!(parts.iter().all(|part| part.total == 7 && part.upto == Slot(4)));
@@ -48,5 +48,5 @@ fn snapshot_parts_cover_all_bytes_from_the_offset() {
     assert_parts(7, 3, &["7:"]);
     assert_parts(99, 3, &["7:"]);
 
-    assert_eq!(SnapshotPart::cut(Slot(0), &Bytes::default(), 0, 3).count(), 1);
+    assert_eq!(SnapshotPart::split(Slot(0), &Bytes::default(), 0, 3).count(), 1);
 }

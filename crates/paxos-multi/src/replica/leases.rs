@@ -86,8 +86,8 @@ impl<V: Value> Replica<V> {
 
     /// Whether this node may open a ballot now, because no other leader can still hold a lease. If not, the election is
     /// postponed until the `Suspicion` timer fires.
-    pub(crate) fn leases_allow_election(&mut self) -> bool {
-        self.detector.may_vote_without(self.members.removed()) || self.detector.may_campaign()
+    pub(crate) fn try_campaign_under_leases(&mut self) -> bool {
+        self.detector.may_vote_without(self.members.removed()) || self.detector.try_campaign()
     }
 
     /// Called when this node replies to a heartbeat, which may confirm a lease. A leader is alive, so any deferred

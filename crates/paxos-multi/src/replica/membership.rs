@@ -50,7 +50,7 @@ impl<V: Value> Members<V> {
     pub(crate) fn contains_change(&self, commands: &[V]) -> bool {
         self.membership
             .as_ref()
-            .is_some_and(|members| commands.iter().any(|command| members.recognise(command).is_some()))
+            .is_some_and(|members| commands.iter().any(|command| members.parse_change(command).is_some()))
     }
 
     /// The configuration after the changes below `upto`, to be stored with a snapshot. `None` if there were no changes.
@@ -177,7 +177,7 @@ impl<V: Value> Replica<V> {
 
         // Slots that a snapshot has replaced are no longer stored.
         let first_stored = first_slot.max(self.learner.first());
-        for slot in first_stored.and_later().take_while(|slot| *slot < self.learner.learned()) {
+        for slot in first_stored.onwards().take_while(|slot| *slot < self.learner.learned()) {
             if let Some(change) = self.learner.chosen(slot).and_then(|entry| members.change(entry)) {
                 if self.identity_check.is_recorded() {
                     members.assert_follows(&change);
@@ -216,7 +216,7 @@ impl<V: Value> Replica<V> {
     /// different voters. Votes for such a slot can arrive if this node proposed there, then restarted and forgot how
     /// much of the log is chosen.
     pub(crate) fn first_uncounted_slot(&self) -> Slot {
-        if self.members.can_change() { self.proposer.known_voters() } else { Slot::END }
+        if self.members.can_change() { self.proposer.voters_known_below() } else { Slot::END }
     }
 
     /// Restarts this node's recovery and, if it leads or campaigns, opens a new ballot (rule 2). The promises it
@@ -244,7 +244,7 @@ impl<V: Value> Replica<V> {
         let voters = self.proposer.voters().first;
         let learned = self.learner.learned();
         let voters_caught_up_to =
-            |slot| voters.members().iter().filter(|node| self.progress.of(*node) >= slot).collect::<NodeSet>();
+            |slot| voters.members().iter().filter(|node| self.progress.learned_by(*node) >= slot).collect::<NodeSet>();
 
         if !self.proposer.may_propose() {
             if let Some(successor) = voters_caught_up_to(learned).iter().next() {
@@ -292,7 +292,7 @@ impl<V: Value> Replica<V> {
     /// the chosen value needs its own record.
     fn persist_overwritten_values(&self, first_slot: Slot, out: &mut Effects<V>) {
         let first_stored = first_slot.max(self.learner.first());
-        for slot in first_stored.and_later().take_while(|slot| *slot < self.learner.learned()) {
+        for slot in first_stored.onwards().take_while(|slot| *slot < self.learner.learned()) {
             if let (Some(chosen_ballot), Some(vote)) = (self.learner.learned_in(slot), self.acceptor.accepted(slot))
                 && vote.ballot > chosen_ballot
                 && let Some(chosen) = self.learner.chosen(slot).filter(|chosen| **chosen != vote.value)
@@ -305,7 +305,7 @@ impl<V: Value> Replica<V> {
     /// Whether the application may propose `command`. A change that would have no effect is not allowed.
     pub(crate) fn may_propose(&self, command: &V) -> bool {
         let Some(members) = &self.members.membership else { return true };
-        members.recognise(command).is_none_or(|change| members.newest().may_propose(&change))
+        members.parse_change(command).is_none_or(|change| members.newest().may_propose(&change))
     }
 
     /// Whether the learner may count a vote in `slot`.
@@ -332,10 +332,10 @@ impl<V: Value> Changeable for Replica<V> {
 
         // Only a leader that accepts requests reports the other nodes' progress.
         let others = self.others().iter().filter(|_| self.serves);
-        let progress = others.map(|node| (node, self.progress.of(node))).collect();
+        let progress = others.map(|node| (node, self.progress.learned_by(node))).collect();
 
         let learned = self.learner.learned();
-        let alive = self.detector.all_alive();
+        let alive = self.detector.alive_nodes();
         Some(Report { node: self.id, configuration, learned, progress, alive })
     }
 

@@ -53,7 +53,7 @@ use crate::{Options, Replica};
 pub struct Recovery {
     /// The node's incarnation, a number that identifies this start of the node. Replies addressed to an earlier start
     /// don't count, because the node may have opened another ballot since then.
-    life: u64,
+    incarnation: u64,
     /// The highest ballot that each of the other nodes has promised or opened.
     highest: BTreeMap<NodeId, Option<Ballot>>,
     /// Once step 3 is complete, the ballot that all other nodes have promised, and the first slot after all the slots
@@ -67,28 +67,28 @@ impl Recovery {
     /// Creates the initial state, before any node has replied. `incarnation` identifies this start of the node.
     #[must_use]
     pub const fn new(incarnation: u64) -> Self {
-        Self { life: incarnation, highest: BTreeMap::new(), goal: None, waited: 0 }
+        Self { incarnation, highest: BTreeMap::new(), goal: None, waited: 0 }
     }
 
     /// The node's incarnation: the number that identifies this start of the node.
     #[must_use]
-    pub const fn life(&self) -> u64 {
-        self.life
+    pub const fn incarnation(&self) -> u64 {
+        self.incarnation
     }
 
     /// Sends `Recall` to the nodes in `others` that haven't replied yet. Does nothing once all other nodes have
     /// promised the new ballot.
-    pub fn ask<V>(&self, others: NodeSet, out: &mut Effects<V>) {
+    pub fn send_requests<V>(&self, others: NodeSet, out: &mut Effects<V>) {
         let pending_nodes: NodeSet = others.iter().filter(|node| !self.highest.contains_key(node)).collect();
         if self.goal.is_none() && !pending_nodes.is_empty() {
             // The incarnation must be durable before another node sees it.
-            out.send_after_sync(pending_nodes, Message::Recall { life: self.life });
+            out.send_after_sync(pending_nodes, Message::Recall { incarnation: self.incarnation });
         }
     }
 
     /// Records another node's reply, unless it is addressed to an earlier start.
-    pub fn answer(&mut self, from: NodeId, incarnation: u64, highest_ballot: Option<Ballot>) {
-        if incarnation == self.life {
+    pub fn on_reply(&mut self, from: NodeId, incarnation: u64, highest_ballot: Option<Ballot>) {
+        if incarnation == self.incarnation {
             self.highest.insert(from, highest_ballot);
         }
     }
@@ -99,7 +99,7 @@ impl Recovery {
     ///
     /// A call that returns `Some` also clears the replies, so if the election fails, all other nodes must reply again.
     /// Otherwise a recovering node could depose one leader after another while some other node is down.
-    pub fn highest(&mut self, id: NodeId, quorums: &Quorums) -> Option<Option<Ballot>> {
+    pub fn take_highest_ballot(&mut self, id: NodeId, quorums: &Quorums) -> Option<Option<Ballot>> {
         let others = quorums.members().without(id);
         let all_replied = others.iter().all(|node| self.highest.contains_key(&node));
 
@@ -116,7 +116,7 @@ impl Recovery {
     }
 
     /// Records that all other nodes have promised `ballot`, and that none of them has voted in slot `until` or later.
-    pub fn promised(&mut self, ballot: Ballot, until: Slot) {
+    pub fn on_promised(&mut self, ballot: Ballot, until: Slot) {
         self.goal = Some((ballot, until));
     }
 
@@ -180,9 +180,9 @@ impl<V: Value> Replica<V> {
         if let Some(recovery) = &mut self.recall.recovery {
             // Each start needs a new incarnation, because the node may have opened a ballot before crashing and lost
             // the record of it.
-            *recovery = Recovery::new(recovery.life().wrapping_add(1));
-            out.persist(Record::Forgotten(recovery.life()));
-            recovery.ask(others, out);
+            *recovery = Recovery::new(recovery.incarnation().wrapping_add(1));
+            out.persist(Record::Forgotten(recovery.incarnation()));
+            recovery.send_requests(others, out);
         }
     }
 
@@ -203,13 +203,13 @@ impl<V: Value> Replica<V> {
         {
             out.send(recipient, Message::Alive { ballot, round: 0, learned });
         }
-        out.send(recipient, Message::Remind { life: incarnation, highest });
+        out.send(recipient, Message::Remind { incarnation, highest });
     }
 
     /// Records another node's reply to `Recall`, and starts catching up from that node unless a fetch is in progress.
     pub(crate) fn on_remind(&mut self, from: NodeId, incarnation: u64, highest: Option<Ballot>, out: &mut Effects<V>) {
         let Some(recovery) = &mut self.recall.recovery else { return };
-        recovery.answer(from, incarnation, highest);
+        recovery.on_reply(from, incarnation, highest);
 
         if !self.learner.is_fetching() {
             self.learner.fetch(NodeSet::only(from), out);
@@ -228,7 +228,7 @@ impl<V: Value> Replica<V> {
         if !self.proposer.is_electing()
             && voters.next.is_none()
             && !self.learner.is_behind()
-            && let Some(highest) = recovery.highest(self.id, &voters.first)
+            && let Some(highest) = recovery.take_highest_ballot(self.id, &voters.first)
         {
             self.open_ballot(highest, voters.members().without(self.id), out);
             self.start_recovery_keep_alives(out);
@@ -238,7 +238,7 @@ impl<V: Value> Replica<V> {
     /// Called when this node is elected. If it is recovering, all other nodes have now promised and step 3 is complete.
     pub(crate) fn notify_elected(&mut self, ballot: Ballot) {
         if let Some(recovery) = &mut self.recall.recovery {
-            recovery.promised(ballot, self.proposer.serves_from().unwrap_or(Slot(0)));
+            recovery.on_promised(ballot, self.proposer.first_free_slot().unwrap_or(Slot(0)));
         }
     }
 
@@ -247,7 +247,7 @@ impl<V: Value> Replica<V> {
     pub(crate) fn continue_recovery(&mut self, out: &mut Effects<V>) {
         let learned = self.learner.learned();
         if let Some(ballot) = self.recall.recovery.as_ref().and_then(|recovery| recovery.outcome(learned)) {
-            self.acceptor.recall(Some(ballot), learned, out);
+            self.acceptor.finish_recovery(Some(ballot), learned, out);
             self.recall = Status::NORMAL;
         }
         self.open_recovery_ballot(out);
@@ -271,7 +271,7 @@ impl<V: Value> Replica<V> {
         if self.proposer.is_electing() {
             self.proposer.ask_again(out);
         } else {
-            recovery.ask(self.others(), out);
+            recovery.send_requests(self.others(), out);
             self.open_recovery_ballot(out);
         }
     }
@@ -279,13 +279,13 @@ impl<V: Value> Replica<V> {
     /// If this node is recovering, discards all replies and returns to step 2.
     pub(crate) fn reset_recovery(&mut self) {
         if let Some(recovery) = &mut self.recall.recovery {
-            *recovery = Recovery::new(recovery.life());
+            *recovery = Recovery::new(recovery.incarnation());
         }
     }
 
     /// The record that starts a checkpoint during recovery, so that the node still abstains after a restart.
     pub(crate) fn recovery_record(&self) -> Option<Record<V>> {
-        self.recall.recovery.as_ref().map(|recovery| Record::Forgotten(recovery.life()))
+        self.recall.recovery.as_ref().map(|recovery| Record::Forgotten(recovery.incarnation()))
     }
 
     /// Replays the record that marks the start of a recovery.
@@ -325,7 +325,7 @@ impl<V: Value> Replica<V> {
             out.send_after_sync(self.proposer.promised_by(), Message::Prepare { ballot, from: Slot::END });
             self.proposer.ask_again(out);
             if let Some(recovery) = &self.recall.recovery {
-                recovery.ask(self.missing_promises(), out);
+                recovery.send_requests(self.missing_promises(), out);
             }
             out.set_timer(Timer::Heartbeat);
         }

@@ -9,7 +9,7 @@ use alloc::{collections::BTreeMap, vec::Vec};
 use paxos_leader::Receipts;
 use paxos_messages::{
     Slot,
-    multi::{Effects, PART, PARTS},
+    multi::{Effects, MAX_PART_BYTES, PARTS_PER_FETCH},
 };
 use paxos_process::{NodeId, NodeSet, Value};
 
@@ -73,7 +73,7 @@ impl<V: Value> Replica<V> {
     }
 
     pub(crate) const fn has_receipts(&self) -> bool {
-        self.in_flight.proposal_receipts.are_on()
+        self.in_flight.proposal_receipts.is_enabled()
     }
 
     pub(crate) fn with_loss_detection(mut self, is_enabled: bool) -> Self {
@@ -153,23 +153,25 @@ impl<V: Value> Replica<V> {
         if quorums.is_phase2(quorums.members().difference(missing_receipts)) {
             // A thrifty leader has sent the proposals only to its selected quorum. If one of those nodes is slow or
             // down, only the other nodes need them.
-            let stalled_selection =
-                self.proposer.selected().filter(|selected| !selected.intersection(missing_receipts).is_empty());
+            let stalled_selection = self
+                .proposer
+                .thrifty_recipients()
+                .filter(|selected| !selected.intersection(missing_receipts).is_empty());
             let nodes_to_skip =
                 |slot| self.learner.voters(slot, ballot).union(stalled_selection.unwrap_or(NodeSet::EMPTY));
             if *detects_loss {
                 self.proposer.retransmit_lost(nodes_to_skip, out);
             } else {
-                self.proposer.again(nodes_to_skip, out);
+                self.proposer.retransmit_overdue(nodes_to_skip, out);
             }
 
             if !is_idle || out.sends.len() > sends_before {
-                proposal_receipts.ask(others, self.reads.round());
+                proposal_receipts.request(others, self.reads.round());
             }
         }
 
         // Give the next heartbeat a new round, so that its replies count as receipts. An idle leader needs none.
-        if proposal_receipts.are_on() && (!is_idle || out.sends.len() > sends_before) {
+        if proposal_receipts.is_enabled() && (!is_idle || out.sends.len() > sends_before) {
             self.reads.new_round();
         }
     }
@@ -177,13 +179,13 @@ impl<V: Value> Replica<V> {
     /// Whether this node replies to a `Fetch`. A follower can't see its leader's send queue and asks again while the
     /// reply is still waiting there. A leader with receipts therefore records the values that it is about to send, and
     /// resends them only after it has a receipt.
-    pub(crate) fn may_send_page(&mut self, to: NodeId, first_slot: Slot, partial: Option<(Slot, u64)>) -> bool {
+    pub(crate) fn try_reserve_page(&mut self, to: NodeId, first_slot: Slot, partial: Option<(Slot, u64)>) -> bool {
         let receives_heartbeats = self.proposer.leads().is_some() && self.others().contains(to);
         if !self.has_receipts() || !receives_heartbeats {
             return true;
         }
         if self.detects_loss() {
-            return self.may_send_page_with_loss_detection(to, first_slot, partial);
+            return self.try_reserve_page_with_loss_detection(to, first_slot, partial);
         }
         if first_slot < self.learner.first() {
             return true; // the node needs a snapshot
@@ -196,14 +198,15 @@ impl<V: Value> Replica<V> {
             return false;
         }
 
-        page_receipts.ask(NodeSet::only(to), self.reads.round());
+        page_receipts.request(NodeSet::only(to), self.reads.round());
         page_ends.insert(to, self.learner.page_end(first_slot, partial));
         true
     }
 
-    /// Like `may_send_page`, but tracks each reply separately, including those with parts of a snapshot. A learner that
-    /// detects loss retries an early gap while later pages are still in flight, and must not have to wait for them.
-    fn may_send_page_with_loss_detection(
+    /// Like `try_reserve_page`, but tracks each reply separately, including those with parts of a snapshot. A learner
+    /// that detects loss retries an early gap while later pages are still in flight, and must not have to wait for
+    /// them.
+    fn try_reserve_page_with_loss_detection(
         &mut self,
         to: NodeId,
         first_slot: Slot,
@@ -214,7 +217,9 @@ impl<V: Value> Replica<V> {
             _ if first_slot >= self.learner.first() => {
                 (None, first_slot.0, self.learner.page_end(first_slot, partial).0)
             }
-            Some((upto, bytes)) if bytes > 0 => (Some(upto), bytes, bytes.saturating_add((PART * PARTS) as u64)),
+            Some((upto, bytes)) if bytes > 0 => {
+                (Some(upto), bytes, bytes.saturating_add((MAX_PART_BYTES * PARTS_PER_FETCH) as u64))
+            }
             // A request for any slot that the snapshot has replaced gets the snapshot's beginning.
             Some(_) | None => (None, 0, self.learner.first().0),
         };
@@ -231,15 +236,15 @@ impl<V: Value> Replica<V> {
         }
         let round = self.reads.round();
         replies.push(FetchReply { snapshot, start, end, round });
-        self.in_flight.page_receipts.ask(NodeSet::only(to), round);
+        self.in_flight.page_receipts.request(NodeSet::only(to), round);
         true
     }
 
     /// Records that `from` has replied to the heartbeat of this round, which is a receipt for everything sent before
     /// it.
     pub(crate) fn record_receipt(&mut self, from: NodeId, round: u64) {
-        self.in_flight.proposal_receipts.answer(from, round);
-        self.in_flight.page_receipts.answer(from, round);
+        self.in_flight.proposal_receipts.on_reply(from, round);
+        self.in_flight.page_receipts.on_reply(from, round);
         if let Some(replies) = self.in_flight.replies.get_mut(&from) {
             replies.retain(|reply| reply.round >= round);
         }

@@ -53,7 +53,7 @@ impl<V: Value> Replica<V> {
                         selected = selected.without(voter);
                     }
                 }
-                self.proposer.spare(quorums.members().difference(selected));
+                self.proposer.skip_acceptors(quorums.members().difference(selected));
             }
         }
     }

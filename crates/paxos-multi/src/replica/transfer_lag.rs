@@ -41,7 +41,7 @@ impl<V: Value> Replica<V> {
 
     /// Whether `node` has replied recently and can fetch its missing slots from the log.
     pub(crate) fn is_nearly_caught_up(&self, node: NodeId) -> bool {
-        let lag = self.learner.learned().0.saturating_sub(self.progress.of(node).0);
+        let lag = self.learner.learned().0.saturating_sub(self.progress.learned_by(node).0);
 
         // The node can fetch only the slots that the log retains, but a lag of one window is always tolerated.
         let fetchable_lag = self.options.retain.min(self.lag_check.max_lag_slots());

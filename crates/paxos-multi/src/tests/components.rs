@@ -94,7 +94,7 @@ fn node_without_its_disk_sends_no_reply_that_counts() {
         Message::Prepare { ballot: leader_ballot, from: slot },
         Message::Accept { ballot: leader_ballot, slot, value: Entry::Command(5), chosen: slot },
         heartbeat(leader_ballot),
-        Message::Recall { life: 1 },
+        Message::Recall { incarnation: 1 },
         Message::Campaign,
     ];
     let recovering =
@@ -168,7 +168,7 @@ fn recovering_node_needs_a_reply_from_every_other_node() {
     let others = members(4).without(THIS_NODE);
     let recall_recipients = |recovery: &Recovery| {
         let mut out = Effects::new();
-        recovery.ask(others, &mut out);
+        recovery.send_requests(others, &mut out);
         out.sends_after_sync.first().map_or(NodeSet::EMPTY, |outgoing| outgoing.to)
     };
 
@@ -177,9 +177,9 @@ fn recovering_node_needs_a_reply_from_every_other_node() {
         let mut recovery = Recovery::new(INCARNATION);
         let reply_indices: Vec<_> = (0..3_u32).map(|peer| combination / 4_usize.pow(peer) % 4).collect();
         for (peer, index) in others.iter().zip(&reply_indices) {
-            recovery.answer(peer, INCARNATION - 1, Some(ballot(9, 9))); // a reply to an earlier start
+            recovery.on_reply(peer, INCARNATION - 1, Some(ballot(9, 9))); // a reply to an earlier start
             if let Some(highest) = possible_replies.get(*index) {
-                recovery.answer(peer, INCARNATION, *highest);
+                recovery.on_reply(peer, INCARNATION, *highest);
             }
         }
 
@@ -193,9 +193,9 @@ fn recovering_node_needs_a_reply_from_every_other_node() {
 
         let expected =
             silent_peers.is_empty().then(|| reply_indices.iter().map(|index| possible_replies[*index]).max().unwrap());
-        assert_eq!(recovery.highest(THIS_NODE, &majority(4)), expected, "{reply_indices:?}");
+        assert_eq!(recovery.take_highest_ballot(THIS_NODE, &majority(4)), expected, "{reply_indices:?}");
         if silent_peers.is_empty() {
-            let next_attempt = (recovery.highest(THIS_NODE, &majority(4)), recall_recipients(&recovery));
+            let next_attempt = (recovery.take_highest_ballot(THIS_NODE, &majority(4)), recall_recipients(&recovery));
             assert_eq!(next_attempt, (None, others), "the next election");
         }
     }
@@ -210,10 +210,10 @@ fn node_recovers_only_if_the_other_nodes_are_a_quorum() {
         let quorums = Quorums::flexible(members(count), phase1, phase2).unwrap();
         let mut recovery = Recovery::new(INCARNATION);
         for peer in members(count).without(THIS_NODE) {
-            recovery.answer(peer, INCARNATION, None);
+            recovery.on_reply(peer, INCARNATION, None);
         }
 
-        assert_eq!(recovery.highest(THIS_NODE, &quorums).is_some(), recovers, "{quorums}");
+        assert_eq!(recovery.take_highest_ballot(THIS_NODE, &quorums).is_some(), recovers, "{quorums}");
     }
 }
 
@@ -225,11 +225,11 @@ fn learned_by_all_follows_the_slowest_node() {
     assert_eq!(progress.learned_by_all(NodeSet::EMPTY, Slot(9)), Slot(9), "a cluster of one node");
 
     for (node, slot, expected) in [(NODE_2, 4, 0), (NODE_3, 3, 3), (NODE_3, 7, 4), (NODE_3, 2, 4), (NODE_2, 20, 7)] {
-        progress.learned(node, Slot(slot));
+        progress.record(node, Slot(slot));
         assert_eq!(progress.learned_by_all(others, Slot(9)), Slot(expected), "a late report changes nothing");
     }
 
-    progress.learned(NODE_3, Slot(20));
+    progress.record(NODE_3, Slot(20));
     assert_eq!(progress.learned_by_all(others, Slot(9)), Slot(9), "this node has learned fewer slots");
 }
 
@@ -239,9 +239,9 @@ fn leader_selects_nodes_in_round_robin_order() {
     let nodes: NodeSet = [NODE_2, NodeId(4), NodeId(7)].into_iter().collect();
 
     for expected in [2, 4, 7, 2, 4] {
-        assert_eq!(progress.next_of(nodes), NodeSet::only(NodeId(expected)));
+        assert_eq!(progress.next_round_robin(nodes), NodeSet::only(NodeId(expected)));
     }
 
-    assert_eq!(progress.next_of(NodeSet::only(NODE_2)), NodeSet::only(NODE_2));
-    assert_eq!(progress.next_of(NodeSet::EMPTY), NodeSet::EMPTY);
+    assert_eq!(progress.next_round_robin(NodeSet::only(NODE_2)), NodeSet::only(NODE_2));
+    assert_eq!(progress.next_round_robin(NodeSet::EMPTY), NodeSet::EMPTY);
 }

@@ -18,7 +18,7 @@ fn invalid_messages() -> Vec<Message<u64>> {
     let ballots = [1, u64::MAX].map(|round| Ballot { round, node: NodeId(2) });
     let extreme_slots = [Slot(0), Slot(1 << 40), Slot(u64::MAX - 1), Slot(u64::MAX)];
 
-    let mut messages = vec![Message::Campaign, Message::Recall { life: 0 }];
+    let mut messages = vec![Message::Campaign, Message::Recall { incarnation: 0 }];
     for (ballot, slot) in ballots.into_iter().flat_map(|ballot| extreme_slots.map(|slot| (ballot, slot))) {
         let round = u64::MAX;
         let promised = Some(ballot);
@@ -37,7 +37,7 @@ fn invalid_messages() -> Vec<Message<u64>> {
             Message::Fetch { from: slot, partial: Some((slot, u64::MAX)) },
             Message::Snapshot(SnapshotPart { upto: slot, total: u64::MAX, offset: u64::MAX, part: b"x"[..].into() }),
             Message::Snapshot(SnapshotPart { upto: slot, total: 0, offset: 0, part: b""[..].into() }),
-            Message::Remind { life: 7, highest: promised },
+            Message::Remind { incarnation: 7, highest: promised },
         ]);
         if slot != Slot(0) {
             messages.push(Message::Learn { slot, value: value.clone() });

@@ -77,7 +77,7 @@ fn page_is_retransmitted_only_after_a_receipt_or_a_lost_disk() {
 
     // Only a reply to a later heartbeat is a receipt. `Recall` shows that the follower has lost its disk.
     for (between_fetches, expected_pages) in
-        [(alive(round), 1), (alive(round + 1), 2), (Message::Recall { life: 1 }, 2)]
+        [(alive(round), 1), (alive(round + 1), 2), (Message::Recall { incarnation: 1 }, 2)]
     {
         let mut leader = leader.clone();
         let mut out = Effects::new();

@@ -66,8 +66,8 @@ pub trait Answers<P: Process> {
     }
 
     /// Returns the request that makes the process transfer leadership to another node, if it is the leader. The node
-    /// calls this repeatedly while its disk [is behind](paxos_process::Syncs::is_behind). With the default, `None`, the
-    /// other nodes replace the leader a little later, once it has to wait for its disk.
+    /// calls this repeatedly while its disk [is behind](paxos_process::SyncPolicy::is_behind). With the default,
+    /// `None`, the other nodes replace the leader a little later, once it has to wait for its disk.
     fn hand_over(&mut self) -> Option<P::Request> {
         None
     }
@@ -132,12 +132,12 @@ where
 /// An [`Answers`] implementation for a process that carries each request's token through to its response. `Q` is the
 /// clients' request type and `R` is their response type. The cost of a response doesn't depend on the number of waiting
 /// clients.
-pub struct Carried<P: Process, Q, R> {
+pub struct TokenCarrying<P: Process, Q, R> {
     to_request: fn(u64, Q) -> P::Request,
     to_response: fn(P::Output) -> Option<(u64, R)>,
 }
 
-impl<P: Process, Q, R> Carried<P, Q, R> {
+impl<P: Process, Q, R> TokenCarrying<P, Q, R> {
     /// Creates a translator. `to_request` attaches a token to a client request. `to_response` extracts the token and
     /// the response from an output, or returns `None` if the output isn't a response.
     #[must_use]
@@ -146,7 +146,7 @@ impl<P: Process, Q, R> Carried<P, Q, R> {
     }
 }
 
-impl<P, Q, R> Answers<P> for Carried<P, Q, R>
+impl<P, Q, R> Answers<P> for TokenCarrying<P, Q, R>
 where
     P: Process,
     Q: DeserializeOwned + Send + 'static,

@@ -44,7 +44,7 @@ impl<R> Answer<R> {
             Self::Busy(id) => (id, Err(ClientError::Busy)),
             Self::Refused(id, reason) => (id, Err(ClientError::Refused(reason))),
             Self::Withheld(id) => (id, Err(ClientError::Withheld)),
-            Self::Closing(reason) => return Err(ClientError::Dismissed(reason)),
+            Self::Closing(reason) => return Err(ClientError::ClosedByNode(reason)),
         })
     }
 }

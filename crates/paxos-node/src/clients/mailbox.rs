@@ -1,4 +1,4 @@
-//! A process's mailbox: a bounded queue of inputs with many writers ([`Postbox`]) and one reader ([`Inbox`]).
+//! A process's mailbox: a bounded queue of inputs with many writers ([`MailboxSender`]) and one reader ([`Inbox`]).
 //!
 //! The queue's capacity is measured in bytes, because inputs vary in size. Clients can fill only half of it. The other
 //! half is reserved for peers and *operators* (tools that query the node itself), so that client requests never crowd
@@ -43,11 +43,11 @@ pub(crate) enum Input<P: Process, A: Answers<P>> {
 
 /// Creates a process's mailbox with a capacity of about `capacity` bytes, and returns its writing and reading ends.
 #[must_use]
-pub fn mailbox<P: Process, A: Answers<P>>(capacity: usize) -> (Postbox<P, A>, Inbox<P, A>) {
+pub fn mailbox<P: Process, A: Answers<P>>(capacity: usize) -> (MailboxSender<P, A>, Inbox<P, A>) {
     let (sender, receiver) = channel();
     let input_added = Arc::new(Notify::new());
     (
-        Postbox { sender, input_added: Arc::clone(&input_added), usage: Arc::default(), capacity },
+        MailboxSender { sender, input_added: Arc::clone(&input_added), usage: Arc::default(), capacity },
         Inbox(receiver, input_added),
     )
 }
@@ -93,7 +93,7 @@ impl Drop for Reservation {
 }
 
 /// The writing end of a mailbox. You can clone it and use it from any thread.
-pub struct Postbox<P: Process, A: Answers<P>> {
+pub struct MailboxSender<P: Process, A: Answers<P>> {
     sender: Sender<QueuedInput<P, A>>,
     /// Wakes the reader if it is waiting in `Inbox::next`.
     input_added: Arc<Notify>,
@@ -102,7 +102,7 @@ pub struct Postbox<P: Process, A: Answers<P>> {
     capacity: usize,
 }
 
-impl<P: Process, A: Answers<P>> Postbox<P, A> {
+impl<P: Process, A: Answers<P>> MailboxSender<P, A> {
     /// Queues messages from the node `from`, whose total size is `bytes`. If the mailbox is full, drops them and
     /// returns false.
     pub fn messages(&self, from: NodeId, messages: Vec<P::Message>, bytes: usize) -> bool {
@@ -157,7 +157,7 @@ impl<P: Process, A: Answers<P>> Postbox<P, A> {
     }
 }
 
-impl<P: Process, A: Answers<P>> Clone for Postbox<P, A> {
+impl<P: Process, A: Answers<P>> Clone for MailboxSender<P, A> {
     fn clone(&self) -> Self {
         let Self { sender, input_added, usage, capacity } = self;
         Self {
@@ -169,9 +169,9 @@ impl<P: Process, A: Answers<P>> Clone for Postbox<P, A> {
     }
 }
 
-/// The part of a [`Postbox`] that client connections use. It depends only on the request type `Q` and the response type
-/// `R`. The key-value store uses the same two types with every protocol, so all protocols share one copy of the code
-/// that serves a client.
+/// The part of a [`MailboxSender`] that client connections use. It depends only on the request type `Q` and the
+/// response type `R`. The key-value store uses the same two types with every protocol, so all protocols share one copy
+/// of the code that serves a client.
 pub(crate) trait ClientPostbox<Q, R>: Sync {
     /// Reports a new client, whose responses should go to the `responses` channel.
     fn client_connected(&self, connection: u64, is_operator: bool, responses: mpsc::UnboundedSender<ResponseBatch<R>>);
@@ -190,7 +190,7 @@ pub(crate) trait ClientPostbox<Q, R>: Sync {
     fn client_disconnected(&self, connection: u64);
 }
 
-impl<P: Process<Message: Send>, A: Answers<P>> ClientPostbox<A::Ask, A::Reply> for Postbox<P, A> {
+impl<P: Process<Message: Send>, A: Answers<P>> ClientPostbox<A::Ask, A::Reply> for MailboxSender<P, A> {
     fn client_connected(
         &self,
         connection: u64,

@@ -17,11 +17,11 @@ mod mailbox;
 mod pending;
 mod serve;
 
-pub use answers::{Answers, Carried, Matching};
+pub use answers::{Answers, Matching, TokenCarrying};
 pub use client::Client;
 pub use connection::Connection;
 pub use limit::{AskError, MAX_REQUEST};
-pub use mailbox::{Inbox, Postbox, mailbox};
+pub use mailbox::{Inbox, MailboxSender, mailbox};
 
 pub(crate) use batch::Answer;
 #[cfg(test)]

@@ -11,7 +11,7 @@ use std::{
 };
 
 use super::*;
-use crate::{Clock, Matching, Postbox, mailbox};
+use crate::{Clock, MailboxSender, Matching, mailbox};
 use paxos_process::{Awaited, EffectsOf, NodeSet};
 
 mod abandoned_requests;
@@ -144,7 +144,7 @@ impl Disk<u8> for TestDisk<'_> {
         self.config.appends_until_long == 0
     }
 
-    fn wants_snapshot(&mut self) -> bool {
+    fn take_snapshot_request(&mut self) -> bool {
         std::mem::take(&mut self.config.wants_snapshot)
     }
 
@@ -430,7 +430,7 @@ fn periodic_timers_do_not_starve_queued_inputs() {
 
 /// An observer that posts message 8 from n2, followed by a stop request, while the process is handling its request.
 struct PostMessageAndStop {
-    postbox: Option<Postbox<ScriptedProcess, Matching<ScriptedProcess>>>,
+    postbox: Option<MailboxSender<ScriptedProcess, Matching<ScriptedProcess>>>,
 }
 
 impl Observer<ScriptedProcess> for PostMessageAndStop {
@@ -457,7 +457,7 @@ fn outputs_reach_their_callers_without_waiting_for_the_disk() {
 
 /// An observer that stops the loop by dropping the only postbox, either when timer 1 fires or after the first sync.
 struct StopOnTimeoutOrSync {
-    postbox: Option<Postbox<ScriptedProcess, Matching<ScriptedProcess>>>,
+    postbox: Option<MailboxSender<ScriptedProcess, Matching<ScriptedProcess>>>,
 }
 
 impl Observer<ScriptedProcess> for StopOnTimeoutOrSync {

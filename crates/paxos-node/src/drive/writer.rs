@@ -34,7 +34,7 @@ pub(super) struct Writer<'a, 'd, P: Process, D, E> {
     checkpoint: Option<Vec<P::Record>>,
     /// The new log, from its last chunk until the [`Job::ReplaceLog`] starts.
     completed_log: Option<CompletedLog<P::Record>>,
-    /// How many times the process's checkpoint has shrunk ([`Process::times_shrunk`]), as last reported to the disk.
+    /// How many times the process's checkpoint has shrunk ([`Process::shrink_count`]), as last reported to the disk.
     reported_shrink_count: u64,
 }
 
@@ -136,8 +136,8 @@ impl<'a, 'd, P: Process, D: Disk<P::Record, Error: Into<E>>, E> Writer<'a, 'd, P
             append_record(&record, disk, observer)?;
         }
 
-        if self.reported_shrink_count != process.times_shrunk() {
-            self.reported_shrink_count = process.times_shrunk();
+        if self.reported_shrink_count != process.shrink_count() {
+            self.reported_shrink_count = process.shrink_count();
             disk.expect_shorter_checkpoint();
         }
 
@@ -199,7 +199,7 @@ impl<'a, 'd, P: Process, D: Disk<P::Record, Error: Into<E>>, E> Writer<'a, 'd, P
             }
             JobOutcome::ChunkWritten(completed_log) => {
                 self.completed_log = completed_log.inspect(|log| observer.checkpointing(log.record_count));
-                let wants_snapshot = self.shared_disk.lock().disk.wants_snapshot();
+                let wants_snapshot = self.shared_disk.lock().disk.take_snapshot_request();
                 writer::JobOutcome::ChunkWritten { is_complete: self.completed_log.is_some(), wants_snapshot }
             }
             JobOutcome::LogReplaced(record_count) => {
@@ -217,7 +217,7 @@ impl<'a, 'd, P: Process, D: Disk<P::Record, Error: Into<E>>, E> Writer<'a, 'd, P
     pub(super) fn apply_disk_advice(&mut self, local: &mut Local<P, impl Answers<P>>, batch: &mut Vec<EventOf<P>>) {
         let advice = self.scheduler.advice(self.now());
         // A running job holds the disk's lock, so query the disk only between jobs.
-        if advice.take_snapshot || (!self.scheduler.has_job() && self.shared_disk.lock().disk.wants_snapshot()) {
+        if advice.take_snapshot || (!self.scheduler.has_job() && self.shared_disk.lock().disk.take_snapshot_request()) {
             local.request_snapshot(batch);
         }
 

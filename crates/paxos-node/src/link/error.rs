@@ -95,11 +95,11 @@ pub enum ClientError {
     /// The deadline passed.
     TimedOut,
     /// The node closed the connection. Contains the reason.
-    Dismissed(String),
+    ClosedByNode(String),
     /// The connection was interrupted or closed.
     Lost(io::Error),
     /// The node sent an invalid response. Contains the reason.
-    Misunderstood(String),
+    InvalidResponse(String),
 }
 
 /// A configuration mismatch that makes a client and a node reject each other until their options are changed.
@@ -120,7 +120,7 @@ impl ClientError {
     pub const fn is_unknown(&self) -> bool {
         match self {
             Self::Unreachable(_) | Self::Refused(_) | Self::Busy | Self::Unsent(_) => false,
-            Self::Withheld | Self::TimedOut | Self::Dismissed(_) | Self::Lost(_) | Self::Misunderstood(_) => true,
+            Self::Withheld | Self::TimedOut | Self::ClosedByNode(_) | Self::Lost(_) | Self::InvalidResponse(_) => true,
         }
     }
 
@@ -163,8 +163,8 @@ impl ClientError {
     /// possible, because [`io::Error`] doesn't implement it.
     pub(crate) fn duplicate(&self) -> Self {
         match self {
-            Self::Dismissed(reason) => Self::Dismissed(reason.clone()),
-            Self::Misunderstood(reason) => Self::Misunderstood(reason.clone()),
+            Self::ClosedByNode(reason) => Self::ClosedByNode(reason.clone()),
+            Self::InvalidResponse(reason) => Self::InvalidResponse(reason.clone()),
             Self::Lost(error) => Self::Lost(io::Error::new(error.kind(), error.to_string())),
             other => Self::Lost(io::Error::other(other.to_string())),
         }
@@ -182,9 +182,9 @@ impl fmt::Display for ClientError {
             }
             Self::Unsent(reason) => write!(f, "the request was not sent: {reason}"),
             Self::TimedOut => f.write_str("timed out waiting for a response"),
-            Self::Dismissed(reason) => write!(f, "the node closed the connection: {reason}"),
+            Self::ClosedByNode(reason) => write!(f, "the node closed the connection: {reason}"),
             Self::Lost(error) => write!(f, "the connection was lost: {error}"),
-            Self::Misunderstood(reason) => write!(f, "the node sent an invalid response: {reason}"),
+            Self::InvalidResponse(reason) => write!(f, "the node sent an invalid response: {reason}"),
         }
     }
 }
@@ -207,7 +207,7 @@ impl From<ReadError> for ClientError {
         match error {
             ReadError::Closed => Self::Lost(io::Error::new(io::ErrorKind::UnexpectedEof, "closed by the node")),
             ReadError::Io(error) => Self::Lost(error),
-            ReadError::Protocol(reason) | ReadError::RejectedByPeer(reason) => Self::Misunderstood(reason),
+            ReadError::Protocol(reason) | ReadError::RejectedByPeer(reason) => Self::InvalidResponse(reason),
         }
     }
 }

@@ -12,7 +12,7 @@ use std::{
 };
 
 use paxos_codec::{EncodeError, encode, encoded_len};
-use paxos_process::{Backlog, BulkId, NodeId, NodeSet, Past, Waiting};
+use paxos_process::{Backlog, BulkId, NodeId, NodeSet, Past, QueuedMessage};
 use serde::Serialize;
 use tokio::{
     sync::Notify,
@@ -116,7 +116,7 @@ impl<M: Serialize> Outbox<M> for PeerQueues {
     }
 
     /// Records that the messages about to be sent prove that this node has stored `past`.
-    fn proves(&mut self, past: Past) {
+    fn note_sender_state(&mut self, past: Past) {
         if let Some(pasts) = &self.pasts {
             pasts.record_own_past(past);
         }
@@ -136,7 +136,7 @@ impl PeerQueue {
 
     /// Adds an encoded message to the backlog, which may drop messages to stay within its limits.
     fn push(&self, bulk_id: Option<BulkId>, message: Vec<u8>) {
-        let entry = Waiting {
+        let entry = QueuedMessage {
             since: self.epoch.elapsed(),
             bytes: message.len() + MESSAGE_OVERHEAD_BYTES,
             bulk: bulk_id,

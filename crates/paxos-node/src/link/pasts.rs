@@ -45,9 +45,9 @@ impl SharedPasts {
     }
 
     /// Records the pasts at startup. Call this after the process has replayed its records and before its first step,
-    /// passing its `Process::past` as `past_of`.
-    pub(crate) fn finish_replay(&self, past_of: &dyn Fn(NodeId) -> Past, peers: NodeSet) {
-        self.lock().on_replayed(past_of, peers);
+    /// passing its `Process::past` as `summary_of`.
+    pub(crate) fn finish_replay(&self, summary_of: &dyn Fn(NodeId) -> Past, peers: NodeSet) {
+        self.lock().on_replayed(summary_of, peers);
         let _ = self.0.replay_finished.set(()); // a node starts only once
     }
 

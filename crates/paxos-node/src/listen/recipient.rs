@@ -9,13 +9,13 @@ use paxos_process::{NodeId, Past, Process};
 use serde::de::DeserializeOwned;
 
 use crate::{
-    Answers, Postbox, Stats,
+    Answers, MailboxSender, Stats,
     clients::{ClientTimeouts, Input, serve},
     link::{Channel, Inbound, ReadError, Stream},
 };
 
-/// The receiver of everything that arrives on incoming connections: a [`Postbox`] (the writing end of a mailbox) with
-/// the type of its process erased.
+/// The receiver of everything that arrives on incoming connections: a [`MailboxSender`] (the writing end of a mailbox)
+/// with the type of its process erased.
 pub(crate) trait Recipient: Send + Sync {
     /// Decodes the messages that have arrived. If there are any, calls `on_received` and then queues them for the
     /// process.
@@ -61,7 +61,7 @@ pub(crate) struct DeliveryOutcome {
 
 type ServeFuture<'a> = Pin<Box<dyn Future<Output = Result<(), ReadError>> + Send + 'a>>;
 
-impl<P: Process<Message: DeserializeOwned + Send>, A: Answers<P>> Recipient for Postbox<P, A> {
+impl<P: Process<Message: DeserializeOwned + Send>, A: Answers<P>> Recipient for MailboxSender<P, A> {
     fn deliver_messages(
         &self,
         from: NodeId,

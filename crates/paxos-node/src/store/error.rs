@@ -26,7 +26,7 @@ pub enum StoreError {
     },
     /// The log was created by an old version that didn't store the protocol's name, so its records might belong to a
     /// different protocol.
-    Nameless {
+    MissingProtocol {
         /// The log file.
         file: PathBuf,
     },
@@ -48,7 +48,7 @@ impl fmt::Display for StoreError {
         match self {
             Self::Wal(error) => error.fmt(f),
             Self::Foreign { file, found, expected } => f.write_str(&describe_identity_mismatch(file, found, expected)),
-            Self::Nameless { file } => write!(
+            Self::MissingProtocol { file } => write!(
                 f,
                 "{} was written by an older version that didn't record its protocol, and only that version can use it. \
                  The file is unchanged",

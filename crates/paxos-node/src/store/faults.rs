@@ -184,8 +184,8 @@ impl<R: Serialize + DeserializeOwned> Disk<R> for Faulty<R> {
         self.store.is_long()
     }
 
-    fn wants_snapshot(&mut self) -> bool {
-        self.store.wants_snapshot()
+    fn take_snapshot_request(&mut self) -> bool {
+        self.store.take_snapshot_request()
     }
 
     fn expect_shorter_checkpoint(&mut self) {
@@ -342,7 +342,8 @@ mod tests {
         for (seed, fault) in (0..16).flat_map(|seed| ["full", "short", "fsync"].map(|fault| (seed, fault))) {
             let directory = tempfile::tempdir().unwrap();
             let store = store_with_one_synced_record(directory.path());
-            let mut disk = Faulty::new(store.long_past(0), format!("{fault}:1,seed:{seed}").parse().unwrap());
+            let mut disk =
+                Faulty::new(store.with_checkpoint_threshold(0), format!("{fault}:1,seed:{seed}").parse().unwrap());
 
             assert_eq!(disk.begin_checkpoint(vec!["new".into()]).unwrap(), None);
             assert_eq!(disk.continue_checkpoint().unwrap(), Some(1));

@@ -122,7 +122,7 @@ impl<R: Serialize + DeserializeOwned> Store<R> {
                 Err(StoreError::Unreadable { file, position: 0, error: misplaced_entry_error() })
             }
             (Err(_), _) if matches!(decode(&first_entry), Ok(Entry::<LegacyIdentity, R>::Identity(_))) => {
-                Err(StoreError::Nameless { file })
+                Err(StoreError::MissingProtocol { file })
             }
             (Err(error), _) => Err(StoreError::Unreadable { file, position: 0, error }),
         }
@@ -134,7 +134,7 @@ impl<R: Serialize + DeserializeOwned> Store<R> {
     /// A checkpoint writes the process's entire durable state. The log is replaced earlier if the disk is nearly full,
     /// and the threshold drops to an eighth after the state has shrunk.
     #[must_use]
-    pub const fn long_past(mut self, bytes: u64) -> Self {
+    pub const fn with_checkpoint_threshold(mut self, bytes: u64) -> Self {
         self.compaction.threshold = bytes;
         self
     }
@@ -287,7 +287,7 @@ impl<R: Serialize + DeserializeOwned> Disk<R> for Store<R> {
         self.checkpoint.is_none() && self.compaction.is_due(self.wal.len_bytes())
     }
 
-    fn wants_snapshot(&mut self) -> bool {
+    fn take_snapshot_request(&mut self) -> bool {
         mem::take(&mut self.wants_snapshot)
     }
 

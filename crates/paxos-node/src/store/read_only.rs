@@ -18,12 +18,12 @@ impl Identity {
     ///
     /// # Errors
     ///
-    /// If the log cannot be read, or [`StoreError::Nameless`] if it doesn't start with an identity in the current
-    /// format.
+    /// If the log cannot be read, or [`StoreError::MissingProtocol`] if it doesn't start with an identity in the
+    /// current format.
     pub fn read(directory: &Path) -> Result<Self, StoreError> {
         // If there is no identity, read the whole log to find out whether it is missing or damaged.
         Self::of_log(directory).ok_or_else(|| match Wal::read(directory, |_| {}) {
-            Ok(()) => StoreError::Nameless { file: directory.join("wal") },
+            Ok(()) => StoreError::MissingProtocol { file: directory.join("wal") },
             Err(error) => error.into(),
         })
     }

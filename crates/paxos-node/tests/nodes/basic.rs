@@ -202,7 +202,7 @@ fn a_node_needs_a_key_or_permission_to_serve_the_network() {
         let start = |address: &str, key, peers| {
             let (store, recovered) = Store::open(cluster.layout.data_directory(id), identity(id)).unwrap();
             let config = Config { listen: address.parse().unwrap(), key, ..cluster.config(id) };
-            let node = Node::start_among(peers, config, replica(id), recovered, store, ())?;
+            let node = Node::start_with_peers(peers, config, replica(id), recovered, store, ())?;
             node.handle().stop();
             node.join().map_err(io::Error::other)
         };

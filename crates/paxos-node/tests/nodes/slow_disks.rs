@@ -103,7 +103,7 @@ impl Observer<MultiReplica> for SlowDisk {
     }
 
     /// Counts the commands that are delivered during a sync, before they are durable on this disk.
-    fn telling(&mut self, output: &Output<String>) {
+    fn on_output(&mut self, output: &Output<String>) {
         let state = &mut *self.state.lock().unwrap();
         if let Output::Chosen { slot, .. } = output {
             state.unsynced_deliveries += usize::from(state.is_syncing && !state.durable_slots.contains(slot));

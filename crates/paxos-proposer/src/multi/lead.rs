@@ -6,7 +6,7 @@
 
 use paxos_messages::{
     Ballot, SharedSlots, Slot, Slots, Vote,
-    multi::{Effects, Entry, Message, Output, Outstanding, Patience, Proposals, Refusal},
+    multi::{Effects, Entry, Message, Output, Outstanding, Proposals, Refusal, RetryBackoff},
 };
 use paxos_process::{NodeSet, Value};
 use paxos_quorums::Quorums;
@@ -24,7 +24,7 @@ pub(super) struct Lead<V> {
     /// Values that may have been chosen in lower ballots and that this leader hasn't re-proposed yet.
     recovered: Slots<Entry<V>>,
     /// The first slot available for new commands. It lies after all recovered values.
-    serves_from: Slot,
+    first_free_slot: Slot,
     /// The slot for the next proposal.
     next: Slot,
     /// Values that this leader has proposed but doesn't yet know to be chosen.
@@ -35,7 +35,7 @@ pub(super) struct Lead<V> {
     /// progress.
     progress: Slot,
     /// The backoff that decides when overdue proposals are retransmitted.
-    patience: Patience,
+    backoff: RetryBackoff,
     /// Acceptors that the leader doesn't ask to vote, because the others form a quorum and are responding.
     pub(super) spared: NodeSet,
     /// The slots that lacked a quorum at the last call of [`Proposer::retransmit_lost`].
@@ -74,17 +74,18 @@ impl<V: Value> Lead<V> {
         chosen: Slot,
         switch_slot: Option<Slot>,
     ) -> Self {
-        let serves_from = recovered.last().map_or(chosen, |(slot, _)| slot.next()).max(switch_slot.unwrap_or(Slot(0)));
+        let first_free_slot =
+            recovered.last().map_or(chosen, |(slot, _)| slot.next()).max(switch_slot.unwrap_or(Slot(0)));
         Self {
             elected_by,
             chosen,
             recovered,
-            serves_from,
+            first_free_slot,
             next: chosen,
             proposed: SharedSlots::new(),
             stale: Slot(0),
             progress: chosen,
-            patience: Patience::default(),
+            backoff: RetryBackoff::default(),
             spared: NodeSet::EMPTY,
             outstanding: Outstanding::new(),
         }
@@ -102,19 +103,19 @@ impl<V: Value> Lead<V> {
     }
 
     /// Notes that all slots below `slot` are chosen, with the values that this leader proposed for them. Returns
-    /// whether the leader still has to fill slots below `serves_from`.
+    /// whether the leader still has to fill slots below `first_free_slot`.
     fn note_chosen_below(&mut self, slot: Slot) -> bool {
         self.recovered.forget_below(slot);
         self.next = self.next.max(slot);
         self.proposed.forget_below(slot);
         self.check_invariants();
-        self.next < self.serves_from
+        self.next < self.first_free_slot
     }
 
     /// Re-proposes the values that may already be chosen, as far as the window allows. Slots without a reported vote
     /// are filled with no-ops (*Paxos Made Simple*, §3), because a hole would block the delivery of all later values.
     fn recover(&mut self, terms: &Terms, out: &mut Effects<V>) {
-        while self.next < self.serves_from && self.free_slots(terms) > 0 {
+        while self.next < self.first_free_slot && self.free_slots(terms) > 0 {
             let is_reported = self.recovered.first().is_some_and(|(slot, _)| slot == self.next);
             // A reported value may already be chosen, so the leader must propose it: see `Election::outcome`.
             let value = if is_reported { self.recovered.pop_first() } else { None };
@@ -130,7 +131,7 @@ impl<V: Value> Lead<V> {
     /// Whether the leader can propose a command, which requires all recovered values to be chosen and the window to
     /// have room.
     fn can_serve(&self, terms: &Terms) -> bool {
-        terms.chosen >= self.serves_from && self.free_slots(terms) > 0
+        terms.chosen >= self.first_free_slot && self.free_slots(terms) > 0
     }
 
     /// Phase 2a for the next slot.
@@ -182,7 +183,7 @@ impl<V: Value> Lead<V> {
     }
 
     /// Retransmits the proposals that have been waiting since before the last heartbeat, unless their votes may still
-    /// be in flight (see [`Patience`]). Each proposal goes only to the acceptors that haven't voted for it.
+    /// be in flight (see [`RetryBackoff`]). Each proposal goes only to the acceptors that haven't voted for it.
     fn retransmit(
         &mut self,
         selection: Repeat,
@@ -194,12 +195,12 @@ impl<V: Value> Lead<V> {
         let has_progressed = core::mem::replace(&mut self.progress, chosen) != chosen;
         let has_overdue = self.proposed.first().is_some_and(|slot| slot < self.stale);
         if !has_overdue {
-            self.patience = Patience::default();
+            self.backoff = RetryBackoff::default();
         }
 
         let limit = match selection {
             Repeat::All => self.proposed.iter().count(),
-            Repeat::Overdue if has_overdue && self.patience.is_over(has_progressed) => MAX_RETRANSMITTED_SLOTS,
+            Repeat::Overdue if has_overdue && self.backoff.should_retry(has_progressed) => MAX_RETRANSMITTED_SLOTS,
             Repeat::Overdue => 0,
         };
         let overdue = self.proposed.iter().take_while(|(slot, _)| *slot < self.stale);
@@ -300,8 +301,8 @@ impl<V: Value> Proposer<V> {
     /// The first slot available for new commands. Every value that may have been chosen in a lower ballot lies below
     /// it, and the leader accepts commands once it knows that all of those slots are chosen.
     #[must_use]
-    pub const fn serves_from(&self) -> Option<Slot> {
-        if let Stage::Leading(lead) = &self.stage { Some(lead.serves_from) } else { None }
+    pub const fn first_free_slot(&self) -> Option<Slot> {
+        if let Stage::Leading(lead) = &self.stage { Some(lead.first_free_slot) } else { None }
     }
 
     /// Whether this proposer would propose a command now: it leads, all recovered values are chosen, and its window
@@ -343,16 +344,17 @@ impl<V: Value> Proposer<V> {
     /// Retransmits proposals that have been waiting for votes since before the last heartbeat, in case messages were
     /// lost. `voters_of` returns the acceptors that are known to have voted in a slot, which don't receive the proposal
     /// again.
-    pub fn again(&mut self, voters_of: impl Fn(Slot) -> NodeSet, out: &mut Effects<V>) {
+    pub fn retransmit_overdue(&mut self, voters_of: impl Fn(Slot) -> NodeSet, out: &mut Effects<V>) {
         if let (Some(terms), Stage::Leading(lead)) = (self.terms(), &mut self.stage) {
             let selection = lead.stop_sparing_if_stalled();
             lead.retransmit(selection, voters_of, &terms, out);
         }
     }
 
-    /// Like [`again`](Self::again), but uses the votes to tell lost proposals from delayed ones, which keeps a leader
-    /// fast on a lossy network. Call this at each `Heartbeat` timeout **instead of** passing the timeout to `step`.
-    /// `voters_of` must return the votes that the local learner has counted, from `Learner::voters`.
+    /// Like [`retransmit_overdue`](Self::retransmit_overdue), but uses the votes to tell lost proposals from delayed
+    /// ones, which keeps a leader fast on a lossy network. Call this at each `Heartbeat` timeout **instead of** passing
+    /// the timeout to `step`. `voters_of` must return the votes that the local learner has counted, from
+    /// `Learner::voters`.
     pub fn retransmit_lost(&mut self, voters_of: impl Fn(Slot) -> NodeSet, out: &mut Effects<V>) {
         if let (Some(terms), Stage::Leading(lead)) = (self.terms(), &mut self.stage) {
             match lead.stop_sparing_if_stalled() {
@@ -363,9 +365,10 @@ impl<V: Value> Proposer<V> {
         }
     }
 
-    /// The nodes that still receive proposals, or `None` unless this is a leader that [spares](Self::spare) some nodes.
+    /// The nodes that still receive proposals, or `None` unless this is a leader that [spares](Self::skip_acceptors)
+    /// some nodes.
     #[must_use]
-    pub fn selected(&self) -> Option<NodeSet> {
+    pub fn thrifty_recipients(&self) -> Option<NodeSet> {
         let Stage::Leading(lead) = &self.stage else { return None };
         (!lead.spared.is_empty()).then(|| self.nodes().difference(lead.spared))
     }
@@ -373,7 +376,7 @@ impl<V: Value> Proposer<V> {
     /// Stops sending proposals to `nodes`. The remaining acceptors must form a quorum. If one of them fails to vote for
     /// longer than a heartbeat interval, the leader goes back to sending its proposals to all acceptors. Until then,
     /// further calls have no effect.
-    pub fn spare(&mut self, nodes: NodeSet) {
+    pub fn skip_acceptors(&mut self, nodes: NodeSet) {
         if let Stage::Leading(lead) = &mut self.stage
             && lead.spared.is_empty()
         {

@@ -134,7 +134,7 @@ fn leader_proposes_the_highest_vote_or_a_noop_in_each_slot() {
                 let first = Slot(n1_chosen.max(n3_chosen));
                 let votes = || n1_votes.iter().chain(&n3_votes).filter(|(slot, _)| *slot >= first);
                 let end = votes().map(|(slot, _)| slot.next()).max().unwrap_or(first);
-                assert_eq!((proposer.serves_from(), proposer.known_chosen()), (Some(end), first));
+                assert_eq!((proposer.first_free_slot(), proposer.known_chosen()), (Some(end), first));
                 assert_eq!(sent.len() as u64, end.0 - first.0, "{n1_votes:?} {n3_votes:?}: one proposal for each slot");
 
                 for (message, expected_slot) in sent.into_iter().zip(first.0..) {
@@ -204,7 +204,7 @@ fn requests_the_rest_of_an_incomplete_reply() {
     assert_eq!(out.sends_after_sync, [prepare_to(1, 7), prepare_to(2, 0)]);
 
     receive_all(&mut proposer, 1, vec![page(Slot(7), Until::End, vote)]);
-    assert_eq!((proposer.leads(), proposer.serves_from()), (Some(CURRENT_BALLOT), Some(Slot(8))));
+    assert_eq!((proposer.leads(), proposer.first_free_slot()), (Some(CURRENT_BALLOT), Some(Slot(8))));
 }
 
 /// The acceptor has replied twice, and forgot its votes below slot 5 in between. The second reply contains no votes for
@@ -233,7 +233,7 @@ fn new_leader_treats_slots_below_its_prepare_as_chosen() {
         receive(&mut proposer, node, page(Slot(4), Until::End, None));
     }
 
-    assert_eq!((proposer.known_chosen(), proposer.serves_from()), (Slot(4), Some(Slot(4))));
+    assert_eq!((proposer.known_chosen(), proposer.first_free_slot()), (Slot(4), Some(Slot(4))));
 }
 
 /// In every stage, a reply counts only if it comes from a member and is for the current ballot.
@@ -298,7 +298,7 @@ fn opens_a_ballot_above_all_known_ballots() {
 fn waits_for_a_required_nodes_promise() {
     let mut proposer = Proposer::<char>::new(PROPOSER_ID, quorums(), WINDOW);
     proposer.replay(Record::Round(ballot(1, 2)));
-    proposer.open(NodeSet::only(NodeId(1)), &mut Effects::new());
+    proposer.start_election(NodeSet::only(NodeId(1)), &mut Effects::new());
 
     receive_all(&mut proposer, 2, promise_pages(&[], 0));
     receive_all(&mut proposer, 3, promise_pages(&[], 0));
@@ -418,7 +418,7 @@ fn leader_retransmits_only_to_acceptors_that_have_not_voted() {
     // Slot 0 has no votes, slot 1 is missing node 3's vote, and slot 2 has all three.
     let voters_of = |slot: Slot| [NodeSet::EMPTY, members.without(NodeId(3)), members][slot.0 as usize];
     let mut out = Effects::new();
-    proposer.again(voters_of, &mut out);
+    proposer.retransmit_overdue(voters_of, &mut out);
 
     let recipients: Vec<_> = out.sends.iter().map(|sent| sent.to).collect();
     assert_eq!(recipients, [members, NodeSet::only(NodeId(3))]);
@@ -552,7 +552,7 @@ fn keeps_the_higher_of_two_votes_from_one_acceptor() {
 fn leader_neither_sends_heartbeats_nor_advances_known_chosen() {
     let mut proposer = Proposer::new(PROPOSER_ID, Quorums::majority(NodeSet::only(PROPOSER_ID)).unwrap(), 1);
     let mut out = Effects::new();
-    proposer.open(NodeSet::EMPTY, &mut out);
+    proposer.start_election(NodeSet::EMPTY, &mut out);
     let ballot = proposer.opened().unwrap();
     let message = Message::Promise { ballot, from: Slot(0), until: Until::End, chosen: Slot(0), accepted: None };
     proposer.step(Event::Receive { from: PROPOSER_ID, message }, &mut out);

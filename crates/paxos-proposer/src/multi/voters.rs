@@ -45,8 +45,8 @@ impl<V: Value> Proposer<V> {
     ///
     /// An election requires a quorum from each set of voters, and the leader then fills the first set's slots. It
     /// proposes only in those slots, and only if it belongs to the first set and was elected by a quorum of that set.
-    /// After a change, you must therefore call [`open`](Self::open), and then call this method again once the first
-    /// set's slots are chosen.
+    /// After a change, you must therefore call [`start_election`](Self::start_election), and then call this method
+    /// again once the first set's slots are chosen.
     pub fn set_voters(&mut self, quorums: Quorums, next_voters: Option<(Slot, Quorums)>, recipients: NodeSet) {
         // The acceptors that a thrifty leader has left out (spared) may be needed for a quorum of the new voters.
         if quorums != self.voters.quorums.first
@@ -70,7 +70,7 @@ impl<V: Value> Proposer<V> {
     /// The slot below which the first set of [`voters`](Self::voters) is known to vote: the end of the window, or the
     /// slot at which the next set takes over if that is earlier.
     #[must_use]
-    pub fn known_voters(&self) -> Slot {
+    pub fn voters_known_below(&self) -> Slot {
         Slot(self.chosen.0.saturating_add(self.window)).min(self.voters.switch.unwrap_or(Slot::END))
     }
 
@@ -90,7 +90,7 @@ impl<V: Value> Proposer<V> {
     pub(super) fn terms(&self) -> Option<Terms> {
         // An `end` of slot 0 rules out all proposals.
         let is_elected = self.voters.may_propose && self.voters.quorums.first.is_phase1(self.promised_by());
-        let end = if is_elected { self.known_voters() } else { Slot(0) };
+        let end = if is_elected { self.voters_known_below() } else { Slot(0) };
         self.opened.map(|ballot| Terms { ballot, chosen: self.chosen, end, to: self.voters.nodes })
     }
 }

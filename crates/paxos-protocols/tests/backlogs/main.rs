@@ -17,7 +17,7 @@ use paxos_protocols::{
     leader::Driver,
     messages::{
         Fact, Observed, Slot, Tuning,
-        multi::{Effects, Event, Message, PART, Request, Timer, Until},
+        multi::{Effects, Event, MAX_PART_BYTES, Message, Request, Timer, Until},
     },
     multi::{self, Options},
     process::{NodeId, NodeSet, Process, TimerOp},
@@ -81,7 +81,7 @@ fn assert_catches_up<P: LogReplica>(needs_snapshot: bool) {
         if needs_snapshot {
             // The log retains the slots covered by the last two snapshots, so it takes three to empty it.
             for upto in [command_count - 2, command_count - 1, command_count].map(Slot) {
-                cluster.request(N2, Request::Compact { upto, state: vec![0; part_count * PART].into() });
+                cluster.request(N2, Request::Compact { upto, state: vec![0; part_count * MAX_PART_BYTES].into() });
             }
         }
 

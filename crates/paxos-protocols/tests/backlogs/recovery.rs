@@ -8,7 +8,7 @@
 use std::{env, fmt::Write, fs, path::Path};
 
 use paxos_protocols::{
-    messages::{Bytes, Slot, Tuning, multi::PART, multi::Request},
+    messages::{Bytes, Slot, Tuning, multi::MAX_PART_BYTES, multi::Request},
     multi::Options,
     process::NodeId,
 };
@@ -174,7 +174,7 @@ fn measure_quorum_snapshot<P: LogReplica>(trial: &Trial) -> Cost {
 fn cluster_in_which_n3_needs_a_snapshot<P: LogReplica>(trial: &Trial) -> Cluster<P> {
     let mut cluster = trial.new_cluster::<P>();
     cluster.leave_n3_behind(100);
-    let state = Bytes::from(vec![0; SNAPSHOT_PARTS as usize * PART]);
+    let state = Bytes::from(vec![0; SNAPSHOT_PARTS as usize * MAX_PART_BYTES]);
     for id in cluster.quorums.members().without(N3).iter() {
         cluster.compact(id, &state);
     }

@@ -3,7 +3,7 @@
 //! milliseconds.
 
 use paxos_protocols::{
-    messages::{Bytes, Tuning, multi::PART},
+    messages::{Bytes, Tuning, multi::MAX_PART_BYTES},
     process::NodeId,
 };
 
@@ -17,7 +17,7 @@ const WINDOW: u64 = 64;
 /// be detected.
 fn snapshot_of(node: NodeId) -> Bytes {
     let parts: Vec<_> =
-        (0..SNAPSHOT_PARTS as u8).map(|index| vec![index + SNAPSHOT_PARTS as u8 * node.0; PART]).collect();
+        (0..SNAPSHOT_PARTS as u8).map(|index| vec![index + SNAPSHOT_PARTS as u8 * node.0; MAX_PART_BYTES]).collect();
     parts.concat().into()
 }
 

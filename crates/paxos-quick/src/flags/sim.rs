@@ -254,7 +254,7 @@ pub struct Kv {
 impl Kv {
     /// Checks that the store supports any requested trace, and that the seeds don't overflow.
     fn check(&self) -> Result<(), String> {
-        let store_name = self.protocol.world(); // such as `kv-raft`
+        let store_name = self.protocol.script_name(); // such as `kv-raft`
         check_trace_and_seeds(self.seed, self.runs, self.trace.is_some(), store_name)
     }
 }

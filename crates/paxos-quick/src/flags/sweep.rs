@@ -12,7 +12,7 @@ use paxos_server::{
     args,
     tools::command_line::{any_case, either, one_of},
 };
-use paxos_sim::timed::{Aim, Kind};
+use paxos_sim::timed::{Kind, TargetedFault};
 
 use super::{
     names::{self, Mutant},
@@ -214,7 +214,7 @@ fn protocol_choices() -> Vec<(&'static str, String)> {
 
     // `world` is a store's name in scripts, such as `kv-raft`. `Purpose::Graph` is Egalitarian Paxos.
     let stores = Protocol::ALL.into_iter().filter(|store| store.entry().purpose != Purpose::Graph);
-    let stores = stores.map(|store| (store.world(), format!("A key-value store on {}", store.title())));
+    let stores = stores.map(|store| (store.script_name(), format!("A key-value store on {}", store.title())));
 
     let services = SERVICES.map(|(name, description)| (name, description.into()));
     protocols.chain(stores).chain(services).collect()
@@ -236,13 +236,13 @@ fn list_protocols_where(predicate: fn(&str) -> bool) -> String {
 
 /// Returns true if `name` selects a key-value store or a protocol without a log, whose runs record a client history.
 fn records_history(name: &str) -> bool {
-    Protocol::ALL.iter().any(|store| store.world() == name || (!store.has_log() && store.name() == name))
+    Protocol::ALL.iter().any(|store| store.script_name() == name || (!store.has_log() && store.name() == name))
 }
 
 /// Returns true if `name` selects a leader-based log, or a store or service that runs on one.
 fn is_leader_based(name: &str) -> bool {
     entry(name).is_some_and(|entry| entry.purpose == Purpose::Log)
-        || Protocol::ALL.iter().any(|store| store.world() == name && store.has_leader())
+        || Protocol::ALL.iter().any(|store| store.script_name() == name && store.has_leader())
         || SERVICES.iter().any(|(service, _)| *service == name)
 }
 
@@ -262,9 +262,9 @@ impl FromStr for Features {
 }
 
 /// The value of `--faults`: the random faults to allow ([`Kind`]), and the faults that target rare situations
-/// ([`Aim`]).
+/// ([`TargetedFault`]).
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Faults(pub Vec<Kind>, pub Vec<Aim>);
+pub struct Faults(pub Vec<Kind>, pub Vec<TargetedFault>);
 
 impl FromStr for Faults {
     type Err = String;
@@ -276,9 +276,9 @@ impl FromStr for Faults {
 
         // The error from parsing a `Kind` lists only the random faults, so add the targeted ones.
         let append_targeted_names =
-            |error| Aim::ALL.iter().fold(error, |error: String, fault| format!("{error}, {}", fault.word()));
+            |error| TargetedFault::ALL.iter().fold(error, |error: String, fault| format!("{error}, {}", fault.word()));
         for fault_name in split_list(text, "fault types")? {
-            match Aim::ALL.iter().find(|fault| fault.word() == fault_name) {
+            match TargetedFault::ALL.iter().find(|fault| fault.word() == fault_name) {
                 Some(fault) => targeted_faults.push(*fault),
                 None => random_faults.push(fault_name.parse().map_err(append_targeted_names)?),
             }

@@ -129,7 +129,7 @@ impl Torture {
     pub const fn check_fault(&self, protocol: Protocol, fault: Fault) -> Result<(), &'static str> {
         let is_recording = self.trace.is_some(); // the field for `--record`
         let has_leader = protocol.has_leader();
-        let can_recover_data = protocol.recalls();
+        let can_recover_data = protocol.recovers_lost_disk();
 
         match fault {
             Fault::Members if !has_leader || is_recording => {

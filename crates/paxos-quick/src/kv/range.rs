@@ -60,7 +60,7 @@ impl RangeCommand {
         } else {
             (self.target.config()?, None)
         };
-        let client = client(config).stay(); // all pages must come from the same cluster
+        let client = client(config).pin_cluster(); // all pages must come from the same cluster
         let runtime = client_runtime()?;
         let purpose = if self.stale { Purpose::Other } else { Purpose::Read };
 

@@ -49,7 +49,7 @@ pub(super) fn run(
     let target = &options.target;
     let config = options.target.config()?;
     let runtime = crate::load::client_runtime()?;
-    let client = client(config.clone()).stay(); // all requests must reach the same cluster
+    let client = client(config.clone()).pin_cluster(); // all requests must reach the same cluster
 
     // Fetch the members that the cluster was created with, and the current ones.
     let response = runtime.block_on(async { Ok((client.founding().await?, client.members().await?.configuration)) });
@@ -417,7 +417,7 @@ impl ProgressReporter<'_> {
             quoted(&self.config.cluster),
             quoted(&peers.join(","))
         );
-        if let Some(protocol) = Protocol::ALL.into_iter().find(|protocol| protocol.words() == protocol_version) {
+        if let Some(protocol) = Protocol::ALL.into_iter().find(|protocol| protocol.format_id() == protocol_version) {
             _ = write!(command, " --protocol {}", protocol.name());
         }
         if let Some(key) = self.target.key() {

@@ -36,7 +36,7 @@ pub(super) fn run(options: &ChangeOptions, members: &[Member]) -> anyhow::Result
     let runtime = crate::load::client_runtime()?;
     let mut config = target.config()?;
     discover(&mut config); // the leader may be one of the nodes that have moved
-    let client = client(config).stay(); // all requests must reach the same cluster
+    let client = client(config).pin_cluster(); // all requests must reach the same cluster
     let response = runtime.block_on(async {
         let (initial_members, _protocol) = client.founding().await?;
         Ok((initial_members, client.members().await?.configuration))

@@ -185,7 +185,7 @@ impl<V: Value> Replica<V> {
     /// heartbeat round, so it doesn't confirm reads or renew a lease.
     pub(crate) fn notify_part_acknowledged(&mut self, from: NodeId) {
         if self.delays.is_enabled && self.leads().is_some() {
-            self.detector.alive(from);
+            self.detector.on_heartbeat_reply(from);
         }
     }
 }

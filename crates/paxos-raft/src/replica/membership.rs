@@ -52,7 +52,7 @@ impl<V: Value> Members<V> {
     /// Whether any of `commands` is a membership change.
     #[inline]
     pub(crate) fn contains_change(&self, commands: &[V]) -> bool {
-        self.0.as_ref().is_some_and(|members| commands.iter().any(|command| members.recognise(command).is_some()))
+        self.0.as_ref().is_some_and(|members| commands.iter().any(|command| members.parse_change(command).is_some()))
     }
 
     /// The configuration after the changes below `upto`, to be stored with a snapshot. `None` if there were no changes.
@@ -138,7 +138,7 @@ impl<V: Value> Replica<V> {
     pub(crate) fn may_propose(&self, command: &V) -> bool {
         let Some(members) = &self.members.0 else { return true };
         let is_allowed = |change| self.may_change() && members.newest().may_propose(&change);
-        members.recognise(command).is_none_or(is_allowed)
+        members.parse_change(command).is_none_or(is_allowed)
     }
 
     /// Rules 2 and 4. Appends the final entry once the joint entry is committed, and transfers leadership once this
@@ -245,7 +245,13 @@ impl<V: Value> Changeable for Replica<V> {
             Role::Follower | Role::Candidate(_) => BTreeMap::new(),
         };
 
-        Some(Report { node: self.id, configuration, learned: self.chosen, progress, alive: self.detector.all_alive() })
+        Some(Report {
+            node: self.id,
+            configuration,
+            learned: self.chosen,
+            progress,
+            alive: self.detector.alive_nodes(),
+        })
     }
 
     /// The newest configuration in the log, even if it isn't committed.

@@ -46,8 +46,8 @@ impl<V: Value> Replica<V> {
         }
 
         // Start a new heartbeat round, whose replies will be the receipts for everything sent so far.
-        if self.receipts.are_on() && !awaited_followers.is_empty() {
-            self.receipts.ask(awaited_followers.difference(missing_receipts), self.reads.round());
+        if self.receipts.is_enabled() && !awaited_followers.is_empty() {
+            self.receipts.request(awaited_followers.difference(missing_receipts), self.reads.round());
             self.reads.new_round();
         }
         Some(overdue_followers)

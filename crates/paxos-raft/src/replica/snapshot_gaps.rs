@@ -11,7 +11,7 @@ use core::hash::{Hash, Hasher};
 
 use paxos_messages::{
     Slot,
-    multi::{Outstanding, PART, PARTS, SnapshotPart},
+    multi::{MAX_PART_BYTES, Outstanding, PARTS_PER_FETCH, SnapshotPart},
 };
 use paxos_process::{NodeId, NodeSet, Value};
 
@@ -59,7 +59,7 @@ impl SnapshotGaps {
         }
 
         let part_count = total_bytes.div_ceil(PART_BYTES).max(1); // even an empty snapshot has one part
-        for part_number in (offset / PART_BYTES..part_count).take(PARTS) {
+        for part_number in (offset / PART_BYTES..part_count).take(PARTS_PER_FETCH) {
             transfer.outstanding.sent(part_number);
         }
     }
@@ -170,9 +170,9 @@ impl Hash for SnapshotGaps {
 }
 
 /// The size of every part of a snapshot except the last.
-const PART_BYTES: u64 = PART as u64;
+const PART_BYTES: u64 = MAX_PART_BYTES as u64;
 /// A follower keeps parts up to this far beyond a gap. The leader never sends further ahead than that.
-const MAX_EARLY_BYTES: u64 = 4 * PARTS as u64 * PART_BYTES;
+const MAX_EARLY_BYTES: u64 = 4 * PARTS_PER_FETCH as u64 * PART_BYTES;
 /// The `refused` field of a `Behind` that reports a part. No follower can reject an entry in the first slot, so a
 /// leader that doesn't know about these reports ignores them as stale.
 const PART_REPORT_MARKER: Slot = Slot(0);

@@ -66,8 +66,8 @@ fn the_leader_finds_the_common_prefix_of_two_logs() {
         while follower.position(next_index) != leader.position(next_index) {
             // The follower rejects the leader's position with a hint, and the leader backs up to that hint.
             let before = leader.position(next_index).unwrap();
-            let hint = follower.position(follower.meet(before)).unwrap();
-            let new_next_index = leader.meet(hint);
+            let hint = follower.position(follower.match_point(before)).unwrap();
+            let new_next_index = leader.match_point(hint);
 
             assert!(
                 new_next_index < next_index,
@@ -152,7 +152,7 @@ fn installing_a_snapshot_keeps_later_entries_only_if_the_logs_match() {
             let part = SnapshotPart { upto: Slot(upto as u64), total: 1, offset: 0, part: b"s"[..].into() };
             let mut log = log_with_terms(&receiver_terms);
 
-            assert!(log.take(&part));
+            assert!(log.add_part(&part));
             assert_eq!(log.install(last_term), Some(Slot(upto as u64)));
 
             let logs_match = receiver_terms.len() >= upto && sender_terms[..upto] == receiver_terms[..upto];

@@ -1,17 +1,17 @@
 //! Tracks the commands that this node has proposed but not yet executed, and limits how many can be in flight.
 //!
-//! A *command* is a batch of client operations ([`Wish`]) on one key. Keys take turns to propose. As in the queue of
-//! pending operations, the key `None` stands for range reads.
+//! A *command* is a batch of client operations ([`RegisterOp`]) on one key. Keys take turns to propose. As in the queue
+//! of pending operations, the key `None` stands for range reads.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     vec::Vec,
 };
 
-use crate::{Key, Wish};
+use crate::{Key, RegisterOp};
 
 /// The operations in one command, each with the token that identifies its client's request.
-type ClientOperations = Vec<(u64, Wish)>;
+type ClientOperations = Vec<(u64, RegisterOp)>;
 
 /// The commands in flight, and the keys that are waiting to propose another one. `C` is the command type.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

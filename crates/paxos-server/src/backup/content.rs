@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use paxos_kv::{Batch, Machine, Program, State, catch_panic};
 use paxos_messages::{
     Bytes, Slot, Tunable as _, Tuning,
-    multi::{self, Entry, Incoming, PART, SnapshotPart},
+    multi::{self, Entry, MAX_PART_BYTES, SnapshotAssembler, SnapshotPart},
 };
 use paxos_multi::Options;
 use paxos_process::{NodeId, NodeSet, Process};
@@ -76,13 +76,14 @@ impl Content {
 
     /// Splits the snapshot into parts that each fit in a record. Yields nothing if there is no snapshot.
     fn snapshot_parts(&self) -> impl Iterator<Item = SnapshotPart> {
-        SnapshotPart::cut(Slot(self.snapshot_end), &self.snapshot, 0, PART).filter(|_| self.snapshot_end > 0)
+        SnapshotPart::split(Slot(self.snapshot_end), &self.snapshot, 0, MAX_PART_BYTES)
+            .filter(|_| self.snapshot_end > 0)
     }
 
     /// The entries to restore, each with its slot. The new cluster has its own members, so the old cluster's membership
     /// changes are replaced by no-ops.
     fn entries_to_restore(&self) -> impl Iterator<Item = (Slot, Entry<Batch>)> {
-        Slot(self.snapshot_end).and_later().zip(self.entries.iter().map(|entry| match entry {
+        Slot(self.snapshot_end).onwards().zip(self.entries.iter().map(|entry| match entry {
             Entry::Command(batch) if batch.change().is_some() => Entry::Noop,
             entry => entry.clone(),
         }))
@@ -91,7 +92,11 @@ impl Content {
 
 /// Checks that a node could be restored from `snapshot`.
 pub(super) fn check_size(snapshot: &Bytes) -> Result<(), String> {
-    if Incoming::may_travel(snapshot) { Ok(()) } else { Err("it exceeds the snapshot limit of 1 GiB".into()) }
+    if SnapshotAssembler::fits_size_limit(snapshot) {
+        Ok(())
+    } else {
+        Err("it exceeds the snapshot limit of 1 GiB".into())
+    }
 }
 
 /// The log as one node sees it, reconstructed from the node's records.
@@ -110,7 +115,7 @@ pub(super) struct LogView {
     /// back to an old copy of its data.
     pub(super) is_behind: bool,
     /// Collects the parts of a snapshot until it is complete.
-    incoming_snapshot: Incoming,
+    incoming_snapshot: SnapshotAssembler,
 }
 
 impl LogView {
@@ -134,8 +139,8 @@ impl LogView {
 
     /// Adds the next part of a snapshot. Once the snapshot is complete, it replaces the content collected so far.
     fn add_snapshot_part(&mut self, part: &SnapshotPart) {
-        if self.incoming_snapshot.take(part)
-            && let Some((Slot(snapshot_end), snapshot)) = self.incoming_snapshot.complete()
+        if self.incoming_snapshot.add_part(part)
+            && let Some((Slot(snapshot_end), snapshot)) = self.incoming_snapshot.take_if_complete()
         {
             self.content = Content { snapshot_end, snapshot, ..Content::default() };
             self.chosen_below = snapshot_end;

@@ -19,7 +19,7 @@ use std::{
 
 use paxos_codec::{decode_first, encode};
 use paxos_kv::{Machine, State, Store};
-use paxos_messages::{Bytes, Slot, multi::Incoming};
+use paxos_messages::{Bytes, Slot, multi::SnapshotAssembler};
 use paxos_node::{Seed, StoreError};
 use paxos_wal::{private_file, sync_directory};
 use sha2::{Digest as _, Sha256};
@@ -183,7 +183,7 @@ impl Backup {
 
         let end = summary.slots;
         let has_valid_slots = snapshot_end <= end && end < Slot::END.0;
-        let fits_size_limit = Incoming::may_travel(&snapshot);
+        let fits_size_limit = SnapshotAssembler::fits_size_limit(&snapshot);
         let has_valid_snapshot = (snapshot_end == 0) == snapshot.is_empty() && fits_size_limit;
         let is_valid = has_valid_slots && has_valid_snapshot && unread.is_empty();
 

@@ -76,7 +76,7 @@ pub(super) fn receive_records<R: BackupRecord>(node: &mut dyn BackupSource) -> R
     let mut unread = &bytes[..];
     let mut records = Vec::<R>::new();
     while !unread.is_empty() {
-        records.push(decode_first(&mut unread).map_err(|error| ClientError::Misunderstood(error.to_string()))?);
+        records.push(decode_first(&mut unread).map_err(|error| ClientError::InvalidResponse(error.to_string()))?);
     }
     drop(bytes);
 
@@ -92,7 +92,7 @@ pub(super) fn receive_state(
 
     let mut unread = bytes.as_slice();
     let header: Result<StateHeader, String> =
-        decode_first(&mut unread).map_err(|error| ClientError::Misunderstood(error.to_string()))?;
+        decode_first(&mut unread).map_err(|error| ClientError::InvalidResponse(error.to_string()))?;
     let snapshot = bytes.slice(bytes.len() - unread.len()..bytes.len());
     Ok(header.map(|header| LogView::from_state(header, snapshot)))
 }

@@ -196,7 +196,7 @@ impl Draft {
     ) -> Result<Self, BackupError> {
         let to_backup_error = |error| match error {
             // Check the reason, because a node also closes connections in other cases, such as after a timeout.
-            ClientError::Dismissed(reason) if reason.contains(UNKNOWN_REQUEST_ERROR) => BackupError::Outdated(node),
+            ClientError::ClosedByNode(reason) if reason.contains(UNKNOWN_REQUEST_ERROR) => BackupError::Outdated(node),
             error => BackupError::Unanswered(node, error),
         };
 
@@ -213,7 +213,7 @@ impl Draft {
 
         // The status is needed because Raft's records don't show which entries are chosen.
         let Reply::Status(status) = connection.send_once(Ask::Status.into()).map_err(to_backup_error)? else {
-            return Err(to_backup_error(ClientError::Misunderstood("unexpected response".into())));
+            return Err(to_backup_error(ClientError::InvalidResponse("unexpected response".into())));
         };
         if matches!(completeness, Completeness::Complete(confirmed_slot) if status.applied < confirmed_slot) {
             return Err(to_backup_error(ClientError::Unsent(
@@ -242,7 +242,7 @@ impl Draft {
                 status.applied.0,
                 view.content.end()
             );
-            return Err(to_backup_error(ClientError::Misunderstood(reason)));
+            return Err(to_backup_error(ClientError::InvalidResponse(reason)));
         }
 
         view.chosen_below = view.chosen_below.max(status.applied.0);
@@ -335,7 +335,7 @@ pub(super) fn initial_summary(cluster: &str, node: NodeId, protocol_id: &str) ->
         Some((format_name, machine)) => (format_name, Some(machine)),
         None => (protocol_id, None),
     };
-    let protocol = [Protocol::Multi, Protocol::Raft].into_iter().find(|protocol| protocol.words() == format_name);
+    let protocol = [Protocol::Multi, Protocol::Raft].into_iter().find(|protocol| protocol.format_id() == format_name);
 
     Ok(Summary {
         cluster: cluster.to_owned(),
@@ -366,7 +366,7 @@ mod tests {
     #[test]
     fn a_node_is_reported_as_outdated_only_if_it_cannot_decode_a_request() {
         let is_reported_outdated = |reason: &str| {
-            let mut node = |_: WireRequest| Err(ClientError::Dismissed(reason.into()));
+            let mut node = |_: WireRequest| Err(ClientError::ClosedByNode(reason.into()));
             matches!(
                 Draft::download("paxos", NodeId(1), Completeness::Unknown, Scope::State, &mut node),
                 Err(BackupError::Outdated(_))

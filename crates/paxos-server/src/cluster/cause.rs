@@ -41,9 +41,9 @@ impl Cause {
 
 impl LocalCluster {
     /// Whether the node has lost its data and its protocol has no recovery rule. The other cases of
-    /// [`Cause::NoRecovery`] need different advice, which is in the node's [last message](Self::last_words).
+    /// [`Cause::NoRecovery`] need different advice, which is in the node's [last message](Self::last_log_message).
     pub fn lacks_recovery_rule(&self, node: NodeId) -> bool {
-        self.cause(node) == Cause::NoRecovery && self.last_words(node).contains(MUST_STAY_DOWN_ERROR)
+        self.cause(node) == Cause::NoRecovery && self.last_log_message(node).contains(MUST_STAY_DOWN_ERROR)
     }
 }
 
@@ -92,7 +92,7 @@ mod tests {
         for last_entry in [error.to_owned(), json!({ "message": error }).to_string()] {
             let log = format!("an earlier error\nhelp: earlier advice\n{last_entry}\n");
             std::fs::write(cluster.log(NodeId(1)), log).unwrap();
-            assert_eq!(cluster.last_words(NodeId(1)), error);
+            assert_eq!(cluster.last_log_message(NodeId(1)), error);
         }
     }
 }

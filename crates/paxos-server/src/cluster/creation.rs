@@ -158,7 +158,8 @@ impl LocalCluster {
     /// found empty later, the node must have lost its data.
     fn create_founding_node(&self, id: NodeId) -> anyhow::Result<()> {
         let data_directory = self.data(id);
-        paxos_node::found(&data_directory).with_context(|| format!("cannot write to {}", data_directory.display()))?;
+        paxos_node::create_founding_marker(&data_directory)
+            .with_context(|| format!("cannot write to {}", data_directory.display()))?;
         // The log has no records yet, so the record type doesn't matter.
         Store::<()>::create(&data_directory, self.identity(id, &self.quorums()?))?;
         Ok(())

@@ -336,13 +336,13 @@ impl LocalCluster {
 
     /// Returns the last message in a node's log file, including its `help:` and `note:` lines. The message may come
     /// from an earlier run of the node.
-    pub fn last_words(&self, id: NodeId) -> String {
+    pub fn last_log_message(&self, id: NodeId) -> String {
         let entry = self.read_last_log_entry(id).unwrap_or_else(|error| format!("cannot read its log: {error}"));
         let line: Value = serde_json::from_str(&entry).unwrap_or_default();
         line["message"].as_str().unwrap_or(&entry).to_owned()
     }
 
-    /// Returns the cause of failure that was logged with the node's [last message](Self::last_words).
+    /// Returns the cause of failure that was logged with the node's [last message](Self::last_log_message).
     pub fn cause(&self, id: NodeId) -> Cause {
         let entry = self.read_last_log_entry(id).unwrap_or_default();
         match serde_json::from_str(&entry) {

@@ -52,7 +52,7 @@ pub use creation::{MAX_NODES, is_empty};
 pub use local_cluster::LocalCluster;
 pub(crate) use local_cluster::{DESCRIPTION_FILE, OPTIONS_FILE, client_files, description_path};
 pub use process::{ChildProcess, Nodes};
-pub use restarter::{NodeEvent, Restarter, Unstopped};
+pub use restarter::{KilledNodes, NodeEvent, Restarter};
 pub use supervisor::{Event, Events, Interrupted, Remote, Shutdown, Supervisor};
 
 /// Runs a three-node cluster with the state machine `M` until Ctrl-C or SIGTERM, restarting any node that fails. The

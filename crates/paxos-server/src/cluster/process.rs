@@ -116,7 +116,7 @@ impl ChildProcess {
 
     /// Waits until `deadline` for the process to exit. Returns its exit status, or `None` if it is still running or the
     /// system reports an error.
-    pub fn ends_by(&mut self, deadline: Instant) -> Option<ExitStatus> {
+    pub fn wait_until(&mut self, deadline: Instant) -> Option<ExitStatus> {
         loop {
             match self.0.try_wait() {
                 Ok(Some(status)) => return Some(status),

@@ -91,7 +91,7 @@ pub enum NodeEvent {
 /// The nodes that didn't shut down cleanly. None of them is still running.
 #[derive(Debug, Default)]
 #[non_exhaustive]
-pub struct Unstopped {
+pub struct KilledNodes {
     /// The nodes that were killed because they didn't stop in time.
     pub killed: Vec<NodeId>,
     /// The nodes that exited with an error, such as a failed final sync, and their error messages.
@@ -162,10 +162,11 @@ impl Restarter {
     }
 
     /// [Stops](Supervisor::stop) all nodes and returns those that didn't shut down cleanly.
-    pub fn stop(&mut self) -> Unstopped {
+    pub fn stop(&mut self) -> KilledNodes {
         let shutdown = self.supervisor.stop();
-        let failed = shutdown.failed.into_iter().map(|node| (node, self.supervisor.cluster.last_words(node))).collect();
-        Unstopped { killed: shutdown.killed, failed }
+        let failed =
+            shutdown.failed.into_iter().map(|node| (node, self.supervisor.cluster.last_log_message(node))).collect();
+        KilledNodes { killed: shutdown.killed, failed }
     }
 
     /// If `line` reports a membership change, records the change and starts the new nodes. Because the nodes themselves
@@ -190,7 +191,7 @@ impl Restarter {
     fn handle_exit(&mut self, node: NodeId, status: ExitStatus) -> anyhow::Result<NodeEvent> {
         let permanent_failure = self.permanent_failures.remove(&node);
         let announced_failure = self.announced_failures.remove(&node);
-        let last_message = || announced_failure.unwrap_or_else(|| self.supervisor.cluster.last_words(node));
+        let last_message = || announced_failure.unwrap_or_else(|| self.supervisor.cluster.last_log_message(node));
         let reason = match status.code() {
             _ if self.supervisor.cluster.removed().contains(node) => return Ok(NodeEvent::Stopped(node)),
             _ if let Some(why) = permanent_failure => return Ok(NodeEvent::MustStayDown { node, why }),

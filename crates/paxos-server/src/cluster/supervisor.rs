@@ -249,7 +249,7 @@ impl<N: Nodes> Supervisor<N> {
         let deadline = Instant::now() + STOP_TIMEOUT;
         let mut shutdown = Shutdown::default();
         for (node, mut process) in std::mem::take(&mut self.running) {
-            match process.child.ends_by(deadline) {
+            match process.child.wait_until(deadline) {
                 None => shutdown.killed.push(node),
                 // Termination by a signal gives no exit code. It isn't the node's fault, because a service manager may
                 // signal all processes.

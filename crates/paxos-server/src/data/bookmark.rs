@@ -15,7 +15,7 @@ use std::{
 };
 
 use anyhow::Context as _;
-use paxos_kv::Fold;
+use paxos_kv::DigestHasher;
 use paxos_messages::Slot;
 use paxos_raft::{Position, Term};
 use paxos_wal::private_file;
@@ -95,7 +95,7 @@ fn run_writer(path: &Path, bookmarks: &Receiver<Position>) {
 
 /// Encodes a bookmark as three little-endian words: the term, the end slot and a checksum.
 fn encode(Position { term, end }: Position) -> Vec<u8> {
-    let checksum = Fold::new().word(term.0).word(end.0).finish();
+    let checksum = DigestHasher::new().word(term.0).word(end.0).finish();
     [term.0, end.0, checksum].map(u64::to_le_bytes).concat()
 }
 

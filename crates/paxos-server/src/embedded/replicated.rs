@@ -15,8 +15,8 @@ use std::{any::Any, borrow::Cow, fmt, net::SocketAddr, path::Path, sync::Arc, ti
 use paxos_kv::{
     Ask, Custom, Failure, NodePart, Reply, StateMachine, Status,
     client::Client,
-    encoding_mistake,
     members::{Goal, Objection, Report},
+    round_trip_error,
 };
 use paxos_messages::Slot;
 use paxos_process::NodeId;
@@ -134,7 +134,7 @@ impl<M: StateMachine> Replicated<M> {
     fn diagnose_encoding(error: Error, command: &M::Command) -> Error {
         match error {
             Error::NotDone(_) | Error::Failed(Failure::Unreadable) => {
-                encoding_mistake(command).map_or(error, Error::Encoding)
+                round_trip_error(command).map_or(error, Error::Encoding)
             }
             error => error,
         }

@@ -121,7 +121,7 @@ impl<R: StoreNode> Observer<R> for EventLog {
     }
 
     /// Logs an output as it is delivered.
-    fn telling(&mut self, output: &Output) {
+    fn on_output(&mut self, output: &Output) {
         self.log_output(output);
         self.warn_if_full(output);
     }

@@ -327,7 +327,7 @@ mod tests {
         let id = NodeId(1);
         let any_port = SocketAddr::from(([127, 0, 0, 1], 0));
         let quorums = Quorums::majority(NodeSet::only(id)).unwrap();
-        let identity = crate::identity(Protocol::Multi.words(), id, "alone", &quorums);
+        let identity = crate::identity(Protocol::Multi.format_id(), id, "alone", &quorums);
         let config = test_config(identity, &[(id, any_port)].into(), Duration::from_millis(20));
         let service = Service::new(Replica::new(id, quorums, Options::default()), paxos_kv::Options::default())
             .tuned(Tuning::NONE);

@@ -161,7 +161,7 @@ impl<R: StoreNode> Observer<R> for Monitor {
     }
 
     /// Tracks the applied slots and the current leader from the store's outputs.
-    fn telling(&mut self, output: &Output) {
+    fn on_output(&mut self, output: &Output) {
         match output {
             Output::Applied { slot, .. } => self.lock().meter.on_applied(slot.next()),
             Output::Restored { upto } => self.lock().meter.on_applied(*upto),

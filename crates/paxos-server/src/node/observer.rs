@@ -64,9 +64,9 @@ impl<R: StoreNode> Observer<R> for NodeObserver {
     }
 
     /// Called when the process delivers an output.
-    fn telling(&mut self, output: &Output) {
-        Observer::<R>::telling(&mut self.monitor, output);
+    fn on_output(&mut self, output: &Output) {
+        Observer::<R>::on_output(&mut self.monitor, output);
         self.owner.on_output(output);
-        Observer::<R>::telling(&mut self.event_log, output);
+        Observer::<R>::on_output(&mut self.event_log, output);
     }
 }

@@ -225,9 +225,9 @@ where
         self.inner.timing(operation);
     }
 
-    fn telling(&mut self, output: &P::Output) {
+    fn on_output(&mut self, output: &P::Output) {
         self.record(|recorder, node| recorder.told(node, output));
-        self.inner.telling(output);
+        self.inner.on_output(output);
     }
 }
 

@@ -19,7 +19,7 @@ use paxos_kv::{
     members::{Configuration, Objection},
 };
 use paxos_node::{Answers, Counts, Stats};
-use paxos_process::{NodeSet, Syncs};
+use paxos_process::{NodeSet, SyncPolicy};
 use tracing::warn;
 
 use crate::{
@@ -254,7 +254,11 @@ impl<P: StoreNode> Answers<P> for Responder {
 
         // A Raft leader keeps leading for a moment, so the driver may call this several times in a row. Warn only the
         // first time.
-        if self.last_transfer_at.replace(Instant::now()).is_none_or(|previous| previous.elapsed() > Syncs::LONG) {
+        if self
+            .last_transfer_at
+            .replace(Instant::now())
+            .is_none_or(|previous| previous.elapsed() > SyncPolicy::SLOW_SYNC)
+        {
             warn!(
                 target: "paxos::node", node = %readiness.node, %to,
                 "transferring leadership, because this node's disk is too slow or hanging"

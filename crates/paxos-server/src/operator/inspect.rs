@@ -67,8 +67,8 @@ pub(crate) fn connect(
     Address::follow(config.nodes[&node], deadline, connect_to)
 }
 
-/// Like [`ask`], but sends a [`Question`] and decodes the response as a `T`. Fails with [`ClientError::Dismissed`] if
-/// the node's version is too old to know the request.
+/// Like [`ask`], but sends a [`Question`] and decodes the response as a `T`. Fails with [`ClientError::ClosedByNode`]
+/// if the node's version is too old to know the request.
 pub(crate) fn query_node<T: DeserializeOwned>(
     config: &Config,
     node: NodeId,
@@ -168,7 +168,7 @@ fn inspect_until(config: &Config, nodes: NodeSet, deadline: Instant) -> Inspecte
     let responses = ask_all_until(config, nodes, &Ask::Inspect, deadline).into_iter();
     let to_inspection = |reply| match reply {
         Reply::Inspected(inspection) => Ok(*inspection),
-        _ => Err(ClientError::Misunderstood("unexpected response".into())),
+        _ => Err(ClientError::InvalidResponse("unexpected response".into())),
     };
     responses.map(|(node, response)| (node, response.and_then(to_inspection))).collect()
 }
@@ -198,7 +198,7 @@ pub fn inspect_members(config: &mut Config, deadline: Instant) -> (Inspected, Op
     });
     // Keep the responses that are final, including those of nodes that closed the connection with a reason. The loop
     // below retries the other nodes if they are running.
-    responses.retain(|_, response| matches!(response, Ok(_) | Err(ClientError::Dismissed(_))));
+    responses.retain(|_, response| matches!(response, Ok(_) | Err(ClientError::ClosedByNode(_))));
 
     // Each round adopts the newest reported membership and inspects its members, which may know a newer one.
     let mut newest_membership = None;
@@ -259,7 +259,7 @@ pub(crate) fn responding_nodes(inspected: &Inspected) -> NodeSet {
 
 /// Finds the *strays*, the members that are running at a different address from their configured one. Returns each of
 /// them with the address at which an inspected node has found it.
-pub fn strays(config: &Config, inspected: &Inspected, deadline: Instant) -> BTreeMap<NodeId, String> {
+pub fn misaddressed_nodes(config: &Config, inspected: &Inspected, deadline: Instant) -> BTreeMap<NodeId, String> {
     let query_deadline = deadline.min(Instant::now() + node_timeout(config));
     let query_misaddressed = |node| {
         // A node sends an incarnation number only if its membership can change, and has no strays otherwise.

@@ -13,7 +13,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use paxos_kv::{AfterSlot, Comparable, Fold, catch_panic};
+use paxos_kv::{AfterSlot, Comparable, DigestHasher, catch_panic};
 use paxos_messages::Slot;
 use serde::{Deserialize, Serialize};
 
@@ -73,7 +73,7 @@ impl Sampler {
     pub(crate) fn after_slot_hook(&self) -> AfterSlot {
         let sampler = self.clone();
         AfterSlot::new(move |state| {
-            if sampler.lock().schedule.is_due(state.applied(), Instant::now()) {
+            if sampler.lock().schedule.advance(state.applied(), Instant::now()) {
                 sampler.take_sample(state);
             }
         })
@@ -120,8 +120,10 @@ impl Sampler {
         let sampler = self.clone();
         let finish_hashing = move || {
             let start = Instant::now();
-            let full_digest =
-                catch_panic(hash_content).ok().flatten().map(|hash| Fold::new().word(digest).word(hash).finish());
+            let full_digest = catch_panic(hash_content)
+                .ok()
+                .flatten()
+                .map(|hash| DigestHasher::new().word(digest).word(hash).finish());
             sampler.finish_sample(slot, full_digest, cooldown.max(start.elapsed() * HASHING_COOLDOWN_FACTOR));
         };
         if spawn("digest", finish_hashing).is_err() {
@@ -149,7 +151,7 @@ impl Sampler {
 
 impl Schedule {
     /// Whether a sample is due at `slot`. This also updates the schedule, so it must be called for every slot.
-    fn is_due(&mut self, slot: Slot, now: Instant) -> bool {
+    fn advance(&mut self, slot: Slot, now: Instant) -> bool {
         // The slot is a multiple of 2^exponent and of every lower power of two.
         let exponent = slot.0.trailing_zeros() as usize;
         // The first condition isn't enough: after an idle period, it holds for the next multiple of every power.
@@ -205,7 +207,9 @@ mod tests {
         let mut schedule =
             Schedule { recent_cooldowns: [Duration::from_millis(cooldown_ms); 2], ..Schedule::default() };
         let start = schedule.last_finished_at;
-        (1..10_000).filter(|slot| schedule.is_due(Slot(*slot), start + Duration::from_millis(idle_ms + slot))).collect()
+        (1..10_000)
+            .filter(|slot| schedule.advance(Slot(*slot), start + Duration::from_millis(idle_ms + slot)))
+            .collect()
     }
 
     #[test]

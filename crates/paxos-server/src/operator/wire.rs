@@ -87,7 +87,7 @@ pub(crate) fn unpack<T: DeserializeOwned>(reply: &Reply) -> Result<T, ClientErro
         Reply::Found(Found::Value(Some(bytes))) => decode(bytes.as_slice()).ok(),
         _ => None,
     };
-    response.ok_or_else(|| ClientError::Misunderstood("unexpected response".into()))
+    response.ok_or_else(|| ClientError::InvalidResponse("unexpected response".into()))
 }
 
 impl From<Ask> for WireRequest {

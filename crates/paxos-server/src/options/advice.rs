@@ -1,8 +1,8 @@
 //! Advice for the operator of a node that can't start because its data is missing, damaged or belongs elsewhere.
 //!
 //! The advice must be something that this particular node can do. Only Multi-Paxos can recover lost votes (see
-//! [`Protocol::recalls`]), only leader-based protocols support backups and membership changes, and a single-node
-//! cluster has no peers to recover from.
+//! [`Protocol::recovers_lost_disk`]), only leader-based protocols support backups and membership changes, and a
+//! single-node cluster has no peers to recover from.
 
 use std::path::Path;
 
@@ -67,7 +67,7 @@ impl Advice<'_> {
             // Any other mismatch gets advice only if the data was written with another `--protocol`.
             StoreError::Foreign { found, .. } => {
                 let mut other_protocols = Protocol::ALL.into_iter().filter(|other| *other != self.protocol);
-                match other_protocols.find(|other| other.words() == found.protocol) {
+                match other_protocols.find(|other| other.format_id() == found.protocol) {
                     Some(other) => NodeError::ForeignData(format!(
                         "the data in {directory} was written with --protocol {old}, but this node was started with \
                          --protocol {new}\n\
@@ -87,7 +87,7 @@ impl Advice<'_> {
     /// `help: if …,`.
     pub(crate) fn data_loss_advice(&self) -> String {
         let directory = self.data_dir.display();
-        let can_recover = self.protocol.recalls();
+        let can_recover = self.protocol.recovers_lost_disk();
         match (can_recover, self.knows_peers) {
             (true, true) => format!(
                 "move the whole directory {directory} away and start the node without --new-cluster\n\
@@ -204,10 +204,10 @@ pub(crate) fn expected_data_message(
         if protocol.is_some() { "without --expect-data" } else { "with --new-cluster instead of --expect-data" };
     let title = protocol.map_or("single-decree Paxos", Protocol::title);
     let recovery_advice = match protocol {
-        Some(protocol) if protocol.recalls() && knows_peers => {
+        Some(protocol) if protocol.recovers_lost_disk() && knows_peers => {
             "start the node once without --expect-data, so that it recovers from its peers".into()
         }
-        Some(protocol) if protocol.recalls() => {
+        Some(protocol) if protocol.recovers_lost_disk() => {
             format!(
                 "add a current member to --peers and start the node once without --expect-data\n{ONLY_MEMBER_ADVICE}"
             )
@@ -270,18 +270,21 @@ mod tests {
         {
             let advice = advice(protocol, data_dir, knows_peers);
             let mut texts = vec![advice.data_loss_advice()];
-            if !protocol.recalls() {
+            if !protocol.recovers_lost_disk() {
                 texts.extend([advice.no_data_message(true), advice.no_data_message(false), advice.not_new_message("")]);
             }
-            assert!(texts.iter().all(|text| text.contains(MUST_STAY_DOWN_ERROR) != protocol.recalls()), "{texts:#?}");
+            assert!(
+                texts.iter().all(|text| text.contains(MUST_STAY_DOWN_ERROR) != protocol.recovers_lost_disk()),
+                "{texts:#?}"
+            );
 
             texts.push(expected_data_message(NodeId(1), data_dir, Some(protocol), knows_peers));
             let is_raft = protocol == Protocol::Raft;
             for text in texts {
                 let promises_recovery = text.contains("votes again") || text.contains("it recovers");
-                assert_eq!(promises_recovery, protocol.recalls() && knows_peers, "{text}");
+                assert_eq!(promises_recovery, protocol.recovers_lost_disk() && knows_peers, "{text}");
                 assert_eq!(text.contains("`paxos members "), is_raft, "{text}");
-                assert_eq!(text.contains("backup"), is_raft || protocol.recalls() && !knows_peers, "{text}");
+                assert_eq!(text.contains("backup"), is_raft || protocol.recovers_lost_disk() && !knows_peers, "{text}");
                 assert!(knows_peers || !text.contains("remains available"), "{text}");
             }
         }
@@ -296,7 +299,11 @@ mod tests {
 
             let suggests_recovery = advice.contains("away and start");
             let stays_down = advice.contains("must stay down permanently");
-            assert_eq!((suggests_recovery, stays_down), (protocol.recalls(), !protocol.recalls()), "{advice}");
+            assert_eq!(
+                (suggests_recovery, stays_down),
+                (protocol.recovers_lost_disk(), !protocol.recovers_lost_disk()),
+                "{advice}"
+            );
         }
     }
 
@@ -306,7 +313,7 @@ mod tests {
         let id = NodeId(1);
         let quorums = Quorums::majority(paxos_process::NodeSet::first(3)).unwrap();
         let identity_for = |protocol_id| identity(protocol_id, id, "paxos", &quorums);
-        drop(Store::<multi::Record<Batch>>::create(&directory, identity_for(Protocol::Multi.words())).unwrap());
+        drop(Store::<multi::Record<Batch>>::create(&directory, identity_for(Protocol::Multi.format_id())).unwrap());
         let assert_advice = |error: StoreError, protocol, expected: &[&str]| {
             let error = advice(protocol, directory.path(), true).explain(error).to_string();
             for fragment in expected {
@@ -319,7 +326,7 @@ mod tests {
         let expected = ["protocol \"paxos-log/1\", but this", "protocol \"basic-paxos/1\"", "another directory"];
         assert_advice(opened.map(drop).unwrap_err(), Protocol::Multi, &expected);
 
-        let opened = Store::<paxos_raft::Record<Batch>>::open(&directory, identity_for(Protocol::Raft.words()));
+        let opened = Store::<paxos_raft::Record<Batch>>::open(&directory, identity_for(Protocol::Raft.format_id()));
         let expected = ["started with --protocol raft", "was written with --protocol multi"];
         assert_advice(opened.map(drop).unwrap_err(), Protocol::Raft, &expected);
 

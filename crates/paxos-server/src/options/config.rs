@@ -222,7 +222,7 @@ impl Config {
     }
 
     /// Compacts the on-disk log when it exceeds this many bytes. The default is 64 MiB.
-    pub fn checkpoint_past(self, bytes: u64) -> Self {
+    pub fn checkpoint_threshold(self, bytes: u64) -> Self {
         Self { checkpoint_past: bytes, ..self }
     }
 

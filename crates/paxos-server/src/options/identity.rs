@@ -8,10 +8,10 @@ use paxos_quorums::Quorums;
 
 use crate::{Protocol, options::args::called};
 
-/// Returns the protocol field of an identity: the protocol's versioned name ([`Protocol::words`]), followed by the
+/// Returns the protocol field of an identity: the protocol's versioned name ([`Protocol::format_id`]), followed by the
 /// state machine's name unless it is the key-value store.
 pub(crate) fn protocol_id(protocol: Protocol, machine: Option<&str>) -> String {
-    machine.map_or_else(|| protocol.words().to_owned(), |machine| format!("{} {machine}", protocol.words()))
+    machine.map_or_else(|| protocol.format_id().to_owned(), |machine| format!("{} {machine}", protocol.format_id()))
 }
 
 /// Builds the identity that a node stores with its data and presents to its peers. `protocol_id` identifies the format

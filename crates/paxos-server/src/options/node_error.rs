@@ -68,7 +68,7 @@ impl NodeError {
             StoreError::Wal(WalError::Corrupt { .. } | WalError::Missing { .. }) => Self::DamagedData,
             StoreError::Wal(WalError::Version { .. })
             | StoreError::Foreign { .. }
-            | StoreError::Nameless { .. }
+            | StoreError::MissingProtocol { .. }
             | StoreError::Unreadable { .. } => Self::ForeignData,
             StoreError::Wal(_) | StoreError::Unwritable(_) => Self::Disk,
         };

@@ -164,7 +164,7 @@ pub(crate) fn install_panic_hook(explain: Box<dyn Fn(&str) -> String + Send + Sy
 /// after its terminal closes. Without this call, the program would stop, because it handles SIGHUP like Ctrl-C.
 ///
 /// Call this before the program starts any threads.
-pub fn not_with_the_terminal() {
+pub fn respect_nohup() {
     #[cfg(unix)]
     {
         let status = std::fs::read_to_string("/proc/self/status");
@@ -175,11 +175,11 @@ pub fn not_with_the_terminal() {
     }
 }
 
-/// Like [`not_with_the_terminal`], but for a node, which also ignores SIGHUP if it has no terminal. In that case, the
+/// Like [`respect_nohup`], but for a node, which also ignores SIGHUP if it has no terminal. In that case, the
 /// signal comes from a hook that has renewed certificates or rotated logs. The node doesn't need a signal for either,
 /// and if it stopped, a service manager wouldn't restart it.
 pub(crate) fn ignore_hangup_if_detached() {
-    not_with_the_terminal();
+    respect_nohup();
     // `/dev/tty` can be opened only by a process that has a controlling terminal.
     #[cfg(unix)]
     if std::fs::File::open("/dev/tty").is_err() {

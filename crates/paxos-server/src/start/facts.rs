@@ -21,7 +21,7 @@ pub(super) fn start_options(settings: &Settings) -> Options {
         expects_data: settings.config.expect_data,
         protocol: protocol_id(settings.protocol, settings.machine.as_deref()),
         has_leader: settings.protocol.has_leader(),
-        can_recover: settings.protocol.recalls(),
+        can_recover: settings.protocol.recovers_lost_disk(),
     }
 }
 

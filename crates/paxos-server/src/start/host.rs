@@ -102,7 +102,7 @@ impl Host {
     /// Called when the node is about to fail because it has no usable data. If the protocol has no recovery rule, this
     /// notifies the owner that the failure is permanent.
     pub(super) fn report_data_loss(&self) {
-        let can_recover = self.settings.protocol.recalls();
+        let can_recover = self.settings.protocol.recovers_lost_disk();
         if !can_recover {
             self.owner.on_failure(cluster::Cause::NoRecovery);
         }
@@ -158,7 +158,7 @@ impl Host {
             warn!(target: "paxos::node", node = %id, faults, "injecting disk faults, as requested");
         }
 
-        let node = Node::start_among(peers, config, process, records, Faulty::new(store, faults), observer)
+        let node = Node::start_with_peers(peers, config, process, records, Faulty::new(store, faults), observer)
             .map_err(|error| self.listen_error(listen_address, &error))?;
         let address = node.address();
         let handle = node.handle();

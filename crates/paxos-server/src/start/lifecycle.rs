@@ -32,22 +32,25 @@ use crate::{
 impl Host {
     /// Runs the key-value store on the configured protocol.
     pub(crate) fn run_store(self) -> Result<(), NodeError> {
-        let result = enter(self.settings.protocol.world(), &self.settings.process_options(), self);
+        let result = enter(self.settings.protocol.script_name(), &self.settings.process_options(), self);
         result.expect("the catalogue has a store on each protocol")
     }
 
     /// Runs the custom state machine `M` on the configured protocol.
     pub(crate) fn run_custom<M: StateMachine, P: NodePart<M>>(self) -> Result<(), NodeError> {
         let program = Program::of::<M>();
-        if let Some(problem) = program.mistake() {
+        if let Some(problem) = program.incompatibility() {
             return Err(NodeError::Config(problem));
         }
 
         let settings =
             Settings { program: Some(program), execute_backup_log: Backup::execute_log::<M>, ..self.settings };
         let host = Self { settings, ..self };
-        let result =
-            enter_with::<Custom<M, P>, _, _>(host.settings.protocol.world(), &host.settings.process_options(), host);
+        let result = enter_with::<Custom<M, P>, _, _>(
+            host.settings.protocol.script_name(),
+            &host.settings.process_options(),
+            host,
+        );
         result.expect("the settings are valid only if the protocol has a log")
     }
 
@@ -221,7 +224,7 @@ impl Lifecycle {
         };
 
         if let Some(file) = &settings.config.record {
-            let protocol = settings.protocol.world();
+            let protocol = settings.protocol.script_name();
             recording::check_recordable(file, settings.id, &settings.data_dir, protocol, &plan.initial_members)
                 .map_err(|error| NodeError::Config(format!("{error:#}")))?;
         }

@@ -110,7 +110,7 @@ fn second_cluster_message(settings: &Settings, reason: &str) -> String {
         Start::FromBackup(_) => ("`Start::FromBackup`", "its peers, and start it with `Start::Join`"),
         _ => ("--new-cluster", "--peers, and start it with --join"),
     };
-    let can_recover = settings.protocol.recalls();
+    let can_recover = settings.protocol.recovers_lost_disk();
     let advice = if can_recover {
         format!(
             "move the whole directory away, add a current member to {join_instructions} and without {founding_option}"

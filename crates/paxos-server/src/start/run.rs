@@ -212,13 +212,13 @@ fn with_recording(
     // List the options that a replay needs. An enabled flag has the value 1.
     let flags = [("thrifty", settings.config.thrifty), ("leases", settings.config.leases)];
     let options = flags.into_iter().filter(|(_, is_set)| *is_set).map(|(name, _)| (name.to_owned(), 1));
-    let options = options.chain(options_for(settings.protocol.world(), Tuning::SHIPPED));
+    let options = options.chain(options_for(settings.protocol.script_name(), Tuning::SHIPPED));
     let pipeline = ("pipeline".to_owned(), settings.process_options().store.pipeline as u64);
     let includes_pipeline =
         settings.protocol == Protocol::Epaxos || (settings.protocol.has_log() && settings.config.pipeline.is_some());
     let options = options.chain(includes_pipeline.then_some(pipeline));
 
-    let header = (settings.protocol.world(), settings.quorums, options.collect());
+    let header = (settings.protocol.script_name(), settings.quorums, options.collect());
     RecordingObserver::appending_to(file, header, settings.id, record_count, owner.clone(), inner)
         .map_err(NodeError::disk)
 }

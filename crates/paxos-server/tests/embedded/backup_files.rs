@@ -36,7 +36,7 @@ fn snapshot_parts(end_slot: u64) -> impl Iterator<Item = SnapshotPart> {
         machine.apply(Slot(slot), &put_entry(slot), drop);
     }
     let part_bytes = 50;
-    SnapshotPart::cut(Slot(end_slot), &machine.snapshot(), 0, part_bytes)
+    SnapshotPart::split(Slot(end_slot), &machine.snapshot(), 0, part_bytes)
 }
 
 /// Returns the record of a vote for `put_entry(slot)` in a ballot with this round.
@@ -52,7 +52,7 @@ fn three_node_quorums() -> Quorums {
 fn node_with_log<R: Serialize + DeserializeOwned>(protocol: Protocol, records: impl IntoIterator<Item = R>) -> TempDir {
     let directory = tempdir().unwrap();
     let mut store =
-        Store::create(&directory, identity(protocol.words(), NodeId(1), "old", &three_node_quorums())).unwrap();
+        Store::create(&directory, identity(protocol.format_id(), NodeId(1), "old", &three_node_quorums())).unwrap();
     for record in records {
         store.append(&record).unwrap();
     }

@@ -120,9 +120,11 @@ async fn a_cluster_restored_from_the_last_survivor_restarts_grows_and_detects_da
         fs::remove_dir_all(restored_configs[2].data()).unwrap();
         let wiped_node = start(restored_configs[2].clone()).await;
         match &wiped_node {
-            Ok(node) if protocol.recalls() => crate::wait_until(async || node.read(|sum| sum.0).await == Ok(8)).await,
+            Ok(node) if protocol.recovers_lost_disk() => {
+                crate::wait_until(async || node.read(|sum| sum.0).await == Ok(8)).await;
+            }
             Ok(node) => assert!(matches!(with_timeout(node.ended()).await, NodeError::LostData(_))),
-            Err(error) => assert!(matches!(error, NodeError::LostData(_)) && !protocol.recalls()),
+            Err(error) => assert!(matches!(error, NodeError::LostData(_)) && !protocol.recovers_lost_disk()),
         }
 
         assert_eq!(add_n4(&nodes[0], &restored_configs[0], "second", protocol).await.read(|sum| sum.0).await, Ok(8));

@@ -68,7 +68,7 @@ impl StateMachine for CountedTexts {
 async fn snapshots_lost_disks_and_membership_changes_raise_no_alarm() {
     for protocol in [Protocol::Multi, Protocol::Raft] {
         let dir = tempfile::tempdir().unwrap();
-        let configs = configs_with_metrics(&dir, |config| config.protocol(protocol).checkpoint_past(1_000));
+        let configs = configs_with_metrics(&dir, |config| config.protocol(protocol).checkpoint_threshold(1_000));
         let mut nodes = start_all::<Texts>(&configs).await;
         assert_no_alarm(&nodes, NO_NODES).await;
 

@@ -164,7 +164,7 @@ async fn only_the_slow_reader_falls_behind_and_it_can_follow_again() {
 async fn a_reader_falls_behind_when_its_node_installs_a_snapshot() {
     for protocol in [Protocol::Multi, Protocol::Raft] {
         let (_dir, configs) = cluster_configs(3, protocol);
-        let configs: Vec<_> = configs.into_iter().map(|config| config.checkpoint_past(1_000)).collect();
+        let configs: Vec<_> = configs.into_iter().map(|config| config.checkpoint_threshold(1_000)).collect();
         let mut nodes = start_all::<Jobs>(&configs).await;
 
         // Stop n3 once it has caught up, and write a command that it misses.

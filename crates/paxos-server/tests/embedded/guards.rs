@@ -169,7 +169,7 @@ async fn a_node_detects_that_the_majority_was_rolled_back() {
     // In Raft, the majority's log ends before the third node's snapshot. Even so, the third node must not acknowledge
     // the leader's entries.
     let mut raft_configs = configs_with_metrics(&dirs[1], |config| config.protocol(Protocol::Raft));
-    raft_configs[2] = raft_configs[2].clone().checkpoint_past(1_000);
+    raft_configs[2] = raft_configs[2].clone().checkpoint_threshold(1_000);
     let (_majority, third_node) = roll_back_majority(&raft_configs, 200_000).await;
     let reason = match third_node {
         Ok(node) => with_timeout(node.ended()).await,

@@ -347,7 +347,7 @@ async fn a_wiped_node_that_claims_to_be_new_recovers_or_stops() {
 
         // The node must recover its data if the protocol supports that (`recalls`), and must stop otherwise.
         match start(configs[2].clone()).await {
-            node if protocol.recalls() => assert_eq!(node.unwrap().read(|sum| sum.0).await, Ok(5)),
+            node if protocol.recovers_lost_disk() => assert_eq!(node.unwrap().read(|sum| sum.0).await, Ok(5)),
             Ok(node) => assert!(matches!(with_timeout(node.ended()).await, NodeError::LostData(_))),
             Err(error) => assert!(matches!(error, NodeError::LostData(_))),
         }

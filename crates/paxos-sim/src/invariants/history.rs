@@ -284,7 +284,7 @@ impl<V: Value> History<V> {
 
     /// Returns the log's initial members, if the world has additional nodes that can join later.
     #[must_use]
-    pub const fn first_members(&self) -> Option<&Members> {
+    pub const fn initial_members(&self) -> Option<&Members> {
         self.voters.initial_members.as_ref()
     }
 

@@ -6,7 +6,7 @@ use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Rule;
 use paxos_text::without_comment;
 
-use super::{Command, Header, Line, Links, Script, ScriptError, Which};
+use super::{Command, Header, Line, Links, MessageSelector, Script, ScriptError};
 use crate::{Disk, Loopback};
 
 /// The maximum size of a script. Handwritten scripts and runs of a few seconds are always smaller than this.
@@ -165,7 +165,7 @@ impl HeaderParser {
 /// Parses a line below the header. `words` is `line` split into words.
 fn parse_command(words: &[&str], line: &str) -> Result<Command, String> {
     Ok(match words {
-        ["deliver"] => Command::Deliver(Which::All),
+        ["deliver"] => Command::Deliver(MessageSelector::All),
         ["deliver", selector @ ..] => Command::Deliver(parse_selector(selector, line)?),
         ["duplicate", selector @ ..] => Command::Duplicate(parse_selector(selector, line)?),
         ["drop", selector @ ..] => Command::Drop(parse_selector(selector, line)?),
@@ -221,7 +221,7 @@ const COMMAND_SYNTAX_HELP: [&str; 17] = [
 ];
 
 /// Parses the `words` that identify a message after `deliver`, `duplicate` or `drop`. `line` is the whole command.
-fn parse_selector(words: &[&str], line: &str) -> Result<Which, String> {
+fn parse_selector(words: &[&str], line: &str) -> Result<MessageSelector, String> {
     let help =
         "help: specify its sender, its receiver and the start of its text, such as `n1 n2 Prepare`, or its number";
     match words {
@@ -230,11 +230,13 @@ fn parse_selector(words: &[&str], line: &str) -> Result<Which, String> {
         [_, to, ..] if to.starts_with(char::is_uppercase) && !to.starts_with('N') => {
             Err(format!("expected the receiver before `{to}`\n{help}"))
         }
-        [index] => Ok(Which::Number(parse_number(index)?)),
+        [index] => Ok(MessageSelector::Number(parse_number(index)?)),
         // The message's value can contain spaces, so take the rest of the line verbatim.
-        [from, to, ..] => {
-            Ok(Which::Like { from: parse_node(from)?, to: parse_node(to)?, text: skip_words(line, 3).to_owned() })
-        }
+        [from, to, ..] => Ok(MessageSelector::Like {
+            from: parse_node(from)?,
+            to: parse_node(to)?,
+            text: skip_words(line, 3).to_owned(),
+        }),
         [] => Err(format!("expected a message after the command\n{help}")),
     }
 }

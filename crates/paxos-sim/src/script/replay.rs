@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 
 use paxos_process::{NodeId, NodeSet};
 
-use super::{Command, Header, Line, Links, Script, ScriptError, Which, missing, select_message};
+use super::{Command, Header, Line, Links, MessageSelector, Script, ScriptError, missing, select_message};
 use crate::{Choice, ChoiceOf, Happening, Invariant, Scriptable, Watch, World, panics, world::StepLimit};
 
 /// The result of replaying a script.
@@ -131,7 +131,7 @@ impl Script {
     ) -> Result<(Replayed<P>, Option<ScriptError>), ScriptError> {
         let transcript = self.run_commands(invariants, &mut |command, invariants| {
             // Other commands name the message that arrives, so a line for its arrival would be redundant.
-            let show_arrivals = matches!(command, Command::Deliver(Which::All) | Command::Stabilize);
+            let show_arrivals = matches!(command, Command::Deliver(MessageSelector::All) | Command::Stabilize);
             let mut result_lines = ResultLines::<P>::new(show_arrivals);
             let mut combined_watch = |happening: Happening<'_, P>| {
                 result_lines.add_event(&happening);
@@ -256,7 +256,7 @@ pub(super) fn execute<P: Scriptable>(
             }
             return Ok(());
         }
-        Command::Deliver(Which::All) => {
+        Command::Deliver(MessageSelector::All) => {
             // Deliver only the messages that are in flight now, and skip those that can't arrive. Indices shift with
             // each delivery, so each message is looked up again.
             for packet in world.network().to_vec() {
@@ -330,11 +330,11 @@ fn expand_links(links: Links, members: NodeSet) -> Result<Vec<(NodeId, NodeId)>,
 }
 
 /// Returns the index in the network of the message that `selector` identifies.
-pub(super) fn find_message<P: Scriptable>(selector: &Which, world: &World<P>) -> Result<usize, String> {
+pub(super) fn find_message<P: Scriptable>(selector: &MessageSelector, world: &World<P>) -> Result<usize, String> {
     match selector {
-        Which::All => Err("this command must specify a single message".to_owned()),
-        Which::Number(index) => Ok(*index),
-        Which::Like { from, to, text } => {
+        MessageSelector::All => Err("this command must specify a single message".to_owned()),
+        MessageSelector::Number(index) => Ok(*index),
+        MessageSelector::Like { from, to, text } => {
             let on_link =
                 world.network().iter().enumerate().filter(|(_, packet)| packet.from == *from && packet.to == *to);
             let (indices, texts): (Vec<usize>, Vec<String>) =

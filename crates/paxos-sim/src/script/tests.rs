@@ -102,7 +102,7 @@ fn values_may_contain_spaces() {
         assert_eq!(parse_commands(&format!("request n1 propose {input}\n")), [expected]);
     }
 
-    let selector = Which::Like { from: NodeId(1), to: NodeId(1), text: "Accept b1.1 two  spaces".to_owned() };
+    let selector = MessageSelector::Like { from: NodeId(1), to: NodeId(1), text: "Accept b1.1 two  spaces".to_owned() };
     assert_eq!(parse_commands("drop n1 n1 Accept b1.1 two  spaces\n"), [Command::Drop(selector)]);
 }
 

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use paxos_quorums::Rule;
 
-use super::{Command, Header, Script, Which, replay::find_message};
+use super::{Command, Header, MessageSelector, Script, replay::find_message};
 use crate::{Choice, ChoiceOf, Disk, Loopback, Scriptable, World};
 
 /// Returns a script that replays `path`, with `description` as its opening comment. `world` must be a new world that
@@ -75,7 +75,7 @@ pub fn write_path<P: Scriptable>(
 }
 
 /// Parses `text` as a message selector, exactly as a script would.
-fn parse_as_selector(text: &str) -> Option<Which> {
+fn parse_as_selector(text: &str) -> Option<MessageSelector> {
     // Parse a minimal script in which the command follows two header lines.
     let script = Script::parse(&format!("protocol any\nnodes 1\ndeliver {text}")).ok()?;
     match script.lines.into_iter().nth(2)?.command? {

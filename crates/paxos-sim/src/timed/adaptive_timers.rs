@@ -1,12 +1,13 @@
 //! Adapts a simulated node's timeouts to slow links and disks, using the same rules as a real node.
-//! [`Silence`](paxos_process::Silence) lengthens a timer that waits for a peer that tends to go silent, and [`Pace`]
-//! lengthens one that is too short for a quorum to reply. Nodes are identified by their index in the engine's list.
+//! [`MessageGaps`](paxos_process::MessageGaps) lengthens a timer that waits for a peer that tends to go silent, and
+//! [`AdaptiveTimeouts`] lengthens one that is too short for a quorum to reply. Nodes are identified by their index in
+//! the engine's list.
 
 use std::{ops::RangeInclusive, time::Duration};
 
-use paxos_process::{Delay, Pace, Process};
+use paxos_process::{AdaptiveTimeouts, Delay, Process};
 
-use super::{System, agenda::Time, engine::Engine};
+use super::{System, engine::Engine, event_queue::Time};
 
 impl<S: System + ?Sized> Engine<'_, S> {
     /// Returns the range of durations for a timer that is being set now. It is never shorter than the configured range.
@@ -28,10 +29,10 @@ impl<S: System + ?Sized> Engine<'_, S> {
         let is_quorum = |nodes| process.is_quorum(nodes);
         // Each rule applies only to some timers. Use the longest of the resulting ranges.
         let silence_range =
-            process.awaited(timer).map(|awaited| node.silence.length(awaited, now, configured_range.clone()));
+            process.awaited(timer).map(|awaited| node.silence.start_timer(awaited, now, configured_range.clone()));
         let pace_range =
-            process.wait(timer).map(|wait| node.pace.length(id, wait, &is_quorum, configured_range.clone()));
-        silence_range.into_iter().chain(pace_range).fold(configured_range, Pace::longer)
+            process.wait(timer).map(|wait| node.pace.start_timer(id, wait, &is_quorum, configured_range.clone()));
+        silence_range.into_iter().chain(pace_range).fold(configured_range, AdaptiveTimeouts::longer)
     }
 
     /// Updates a node's measurements of its peers' delays. Pings aren't simulated as messages. Instead, the node is

@@ -1,4 +1,4 @@
-//! The kinds of targeted faults, which deliberately create rare situations. Each kind is an [`Aim`].
+//! The kinds of targeted faults, which deliberately create rare situations. Each kind is a [`TargetedFault`].
 //!
 //! A random fault hits a random node at a random time. Some bugs only show up after several events in a particular
 //! order, for example when a node misses two membership changes and then can't reach the leader. Even thousands of
@@ -9,7 +9,7 @@
 /// the kinds to inject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Aim {
+pub enum TargetedFault {
     /// A voter is down or isolated during several membership changes, and then returns behind a partition. When it
     /// opens a ballot, the leader may lose its remaining links too. The leader then doesn't learn of the ballot while
     /// its lease (its permission to serve reads on its own) is still valid.
@@ -36,7 +36,7 @@ pub enum Aim {
     DiskStall,
 }
 
-impl Aim {
+impl TargetedFault {
     /// All kinds.
     pub const ALL: &[Self] =
         &[Self::Away, Self::Stall, Self::Freeze, Self::OldCopy, Self::PowerCut, Self::HeldAnswers, Self::DiskStall];

@@ -1,7 +1,7 @@
 //! A simulated node's event loop. Like `paxos_node::drive`, it handles events in batches:
 //!
 //! 1. The node processes an overdue timer and the inputs (messages and requests) that may run after it, as decided by
-//!    [`Overdue`]. It sends the messages that don't have to wait for a sync.
+//!    [`BatchOrder`]. It sends the messages that don't have to wait for a sync.
 //! 2. If any votes are waiting for their records, it syncs once and then sends the votes. See `syncing.rs`.
 //! 3. It sets its timers. The events that have arrived in the meantime form the next batch.
 //!
@@ -11,13 +11,13 @@
 use std::{collections::VecDeque, time::Duration};
 
 use paxos_host::writer::Activity;
-use paxos_process::{Awaited, NodeId, Overdue, Process, Silence};
+use paxos_process::{Awaited, BatchOrder, MessageGaps, NodeId, Process};
 use rand::{Rng, RngExt};
 
 use super::{
     Kind, System,
-    agenda::{Time, nanoseconds},
     engine::Engine,
+    event_queue::{Time, nanoseconds},
     machine::{CollectedEvents, InboxEvent, Machine, SimEvent, Work},
 };
 use crate::{Choice, world::StepLimit};
@@ -172,7 +172,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
             InboxEvent::Fire(timer, generation) if self.is_timer_active(position, *timer, *generation) => Some(*timer),
             _ => None,
         };
-        let overdue = Overdue::of(self.world.process(*id), inbox.range(..timer_count).filter_map(active_timer));
+        let overdue = BatchOrder::of(self.world.process(*id), inbox.range(..timer_count).filter_map(active_timer));
 
         // In the common case, nothing has to wait and the batch is the whole inbox.
         let Machine { inbox, collected_events: collected, .. } = &mut self.nodes[position];
@@ -308,7 +308,11 @@ impl<S: System + ?Sized> Engine<'_, S> {
         let process = self.world.process(node.id);
         let timers = self.world.timers(node.id);
         if let Some(timer) = timers.iter().find(|timer| process.awaited(**timer) == Some(Awaited::Others)) {
-            node.silence.hear(Awaited::Others, Duration::from_nanos(self.now), &self.system.clock_of(node.id, *timer));
+            node.silence.on_message(
+                Awaited::Others,
+                Duration::from_nanos(self.now),
+                &self.system.clock_of(node.id, *timer),
+            );
         }
     }
 
@@ -319,7 +323,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
         let process = self.world.process(node.id);
         let awaited = Awaited::Node(peer);
         for timer in self.world.timers(node.id).iter().filter(|timer| process.awaited(**timer) == Some(awaited)) {
-            let max_delay = *Silence::hurried(&self.system.clock_of(node.id, *timer)).end();
+            let max_delay = *MessageGaps::after_disconnect(&self.system.clock_of(node.id, *timer)).end();
             let at = self.now + self.rng.random_range(0..=nanoseconds(max_delay));
             self.agenda.enter(at, SimEvent::TimerExpired(position, *timer, node.timer_generations[timer]));
         }

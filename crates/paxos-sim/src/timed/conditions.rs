@@ -9,7 +9,7 @@ use rand::{RngExt, SeedableRng};
 
 use super::{
     Jitter, Kind, Limits,
-    agenda::{Time, nanoseconds},
+    event_queue::{Time, nanoseconds},
 };
 
 /// The delays and faults that apply during a run's fault phase. This type is public so that benchmarks can set exact

@@ -1,6 +1,6 @@
 //! The CPU cores that the simulated nodes and clients share. Tasks start in the order in which they become ready.
 
-use super::agenda::Time;
+use super::event_queue::Time;
 
 /// A pool of CPU cores.
 pub(super) struct Cores {

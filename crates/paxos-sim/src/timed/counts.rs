@@ -3,7 +3,7 @@
 
 use std::{fmt, str::FromStr};
 
-use super::Aim;
+use super::TargetedFault;
 
 /// Defines [`Kind`] from a table of variants, report names and descriptions.
 macro_rules! kinds {
@@ -117,8 +117,8 @@ impl FromStr for Kind {
 pub struct Counts {
     /// The count of each [`Kind`], indexed by its discriminant.
     by_kind: [u64; Kind::ALL.len()],
-    /// The count of each kind of targeted fault ([`Aim`]), indexed by its discriminant.
-    by_aim: [u64; Aim::ALL.len()],
+    /// The count of each kind of targeted fault ([`TargetedFault`]), indexed by its discriminant.
+    by_aim: [u64; TargetedFault::ALL.len()],
     /// The number of choices made.
     pub choices: u64,
     /// The number of messages delivered.
@@ -129,7 +129,7 @@ impl Counts {
     /// Creates a set of counters that are all zero.
     #[must_use]
     pub const fn new() -> Self {
-        Self { by_kind: [0; Kind::ALL.len()], by_aim: [0; Aim::ALL.len()], choices: 0, delivered: 0 }
+        Self { by_kind: [0; Kind::ALL.len()], by_aim: [0; TargetedFault::ALL.len()], choices: 0, delivered: 0 }
     }
 
     pub(super) const fn increment(&mut self, kind: Kind) {
@@ -142,13 +142,13 @@ impl Counts {
         self.by_kind[kind as usize]
     }
 
-    pub(super) const fn increment_aim(&mut self, aim: Aim) {
+    pub(super) const fn increment_aim(&mut self, aim: TargetedFault) {
         self.by_aim[aim as usize] += 1;
     }
 
     /// The number of targeted faults of this kind.
     #[must_use]
-    pub const fn of_aim(&self, aim: Aim) -> u64 {
+    pub const fn of_aim(&self, aim: TargetedFault) -> u64 {
         self.by_aim[aim as usize]
     }
 
@@ -157,7 +157,7 @@ impl Counts {
         for kind in Kind::ALL {
             self.by_kind[kind as usize] += other.of(kind);
         }
-        for aim in Aim::ALL {
+        for aim in TargetedFault::ALL {
             self.by_aim[*aim as usize] += other.of_aim(*aim);
         }
         self.choices += other.choices;

@@ -6,14 +6,14 @@ use std::{mem::take, time::Duration};
 
 use paxos_host::writer::{Activity, Writer};
 use paxos_messages::{Memory, Observed, Slot};
-use paxos_process::{NodeSet, Pace, Process, Silence};
+use paxos_process::{AdaptiveTimeouts, MessageGaps, NodeSet, Process};
 
 use super::{
     Kind, Load, System, Violation,
-    agenda::Time,
     conditions::MILLISECOND,
     delay::exponential,
     engine::Engine,
+    event_queue::Time,
     machine::{FaultPhaseEnd, InboxEvent, Machine, SimEvent, SlowPeriod},
     storage::{RecoveryOutcome, SimulatedLog},
 };
@@ -58,8 +58,8 @@ impl<S: System + ?Sized> Engine<'_, S> {
         node.is_idle_sync_scheduled = false;
         node.paused_until = 0;
         node.closed_peers = NodeSet::EMPTY;
-        node.silence = Silence::default();
-        node.pace = Pace::default();
+        node.silence = MessageGaps::default();
+        node.pace = AdaptiveTimeouts::default();
         node.collected_events = None;
         node.running_sync = None;
         node.slow_disk = SlowPeriod::NONE;
@@ -124,7 +124,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
     /// of one, provided that all the others stay intact. In any other protocol, the remaining nodes must form a quorum.
     /// A cluster whose membership changes is only known to tolerate one failure.
     pub(super) fn may_lose_disk(&self, position: usize) -> bool {
-        if self.has_recovery_rule || self.world.history().first_members().is_some() {
+        if self.has_recovery_rule || self.world.history().initial_members().is_some() {
             return self.lost_disk_count == 0;
         }
 
@@ -205,7 +205,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
         }
 
         self.fault_phase_end = Some(FaultPhaseEnd { at: self.now, choice_count: self.path.len() });
-        self.load.mended(Duration::from_nanos(self.now));
+        self.load.on_faults_end(Duration::from_nanos(self.now));
 
         for (from, to) in self.world.cut_links() {
             self.apply_if_possible(Choice::Heal(from, to));

@@ -4,7 +4,7 @@
 use chacha20::ChaCha8Rng;
 use rand::{Rng, RngExt};
 
-use super::agenda::Time;
+use super::event_queue::Time;
 
 /// The distribution of the random delay that is added to each message's latency.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

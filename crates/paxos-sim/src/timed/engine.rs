@@ -1,6 +1,6 @@
-//! The core of the simulator. It advances the virtual clock, takes events from a queue (the [`Agenda`]), and turns them
-//! into [`Choice`]s, which are the steps of the simulated cluster's [`World`]. The sibling modules add the engine's
-//! methods for batches, disks, the network and faults.
+//! The core of the simulator. It advances the virtual clock, takes events from a queue (the [`EventQueue`]), and turns
+//! them into [`Choice`]s, which are the steps of the simulated cluster's [`World`]. The sibling modules add the
+//! engine's methods for batches, disks, the network and faults.
 
 use std::{
     any::Any,
@@ -12,15 +12,15 @@ use std::{
 use chacha20::ChaCha8Rng;
 use paxos_host::writer::Writer;
 use paxos_messages::Observed;
-use paxos_process::{NodeId, NodeSet, Pace, Process, Silence};
+use paxos_process::{AdaptiveTimeouts, MessageGaps, NodeId, NodeSet, Process};
 use rand::{RngExt, SeedableRng};
 
 use super::{
     Conditions, Counts, Hardware, Kind, Links, Load, Run, System, Violation,
-    agenda::{Agenda, Time, nanoseconds},
     conditions::MILLISECOND,
     cores::Cores,
     delay::{exponential, happens_per_mille, heavy_tail},
+    event_queue::{EventQueue, Time, nanoseconds},
     machine::{
         FaultPhaseEnd, HeldMessages, Machine, Observations, Outage, SimEvent, SlowPeriod, Slowdown, Work, position_of,
     },
@@ -45,7 +45,7 @@ pub struct Engine<'a, S: System + ?Sized> {
     invariants: Vec<Invariant>,
     pub(super) rng: ChaCha8Rng,
     /// The queue of scheduled events.
-    pub(super) agenda: Agenda<SimEvent<S::Process>>,
+    pub(super) agenda: EventQueue<SimEvent<S::Process>>,
     pub(super) now: Time,
     /// The time at which the current step's effects leave the node. It advances as the node spends CPU time.
     pub(super) departure_time: Time,
@@ -67,8 +67,8 @@ pub struct Engine<'a, S: System + ?Sized> {
     pub(super) has_recovery_rule: bool,
     /// The number of damaged or lost disks.
     pub(super) lost_disk_count: usize,
-    /// The node that [`Aim::Away`](super::Aim::Away) has brought back behind a partition, and the time at which that
-    /// partition ends.
+    /// The node that [`TargetedFault::Away`](super::TargetedFault::Away) has brought back behind a partition, and the
+    /// time at which that partition ends.
     pub(super) returned_node: Option<(NodeId, Time)>,
     /// The messages that a targeted fault is holding back from the leader.
     pub(super) held_messages: Option<HeldMessages<S::Process>>,
@@ -135,8 +135,8 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
             late_timers: BTreeMap::new(),
             closed_peers: NodeSet::EMPTY,
             heard_from_peer: false,
-            silence: Silence::default(),
-            pace: Pace::default(),
+            silence: MessageGaps::default(),
+            pace: AdaptiveTimeouts::default(),
             next_sync_fault: None,
             remaining_crashes: 0,
             is_disk_unusable: false,
@@ -155,7 +155,7 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
             hardware,
             invariants: system.invariants(),
             rng,
-            agenda: Agenda::new(),
+            agenda: EventQueue::new(),
             now: 0,
             departure_time: 0,
             world: World::new(setting, |id| system.make(id)),
@@ -237,7 +237,7 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
             self.violation = Some(Violation::DoesNotRecover);
         }
         if self.violation.is_none() {
-            self.violation = self.load.complaint(&self.world).map(Violation::Complaint);
+            self.violation = self.load.failure(&self.world).map(Violation::Complaint);
         }
 
         self.counts.choices = self.path.len() as u64;

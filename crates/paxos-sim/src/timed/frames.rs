@@ -6,7 +6,7 @@
 
 use std::{mem::take, time::Duration};
 
-use super::{Load, System, agenda::Time, engine::Engine};
+use super::{Load, System, engine::Engine, event_queue::Time};
 
 impl<S: System + ?Sized> Engine<'_, S> {
     /// Sends everything that a batch has produced: first the messages to peers, and then the responses to clients.

@@ -7,9 +7,9 @@
 
 use std::time::Duration;
 
-use paxos_process::{Backlog, Waiting};
+use paxos_process::{Backlog, QueuedMessage};
 
-use super::agenda::Time;
+use super::event_queue::Time;
 
 /// All the links in a cluster. The methods identify a node by its index, counting from 0.
 #[derive(Clone, Debug)]
@@ -118,7 +118,7 @@ impl<M> Links<M> {
 
     /// Queues a message. Returns any messages that the [`Backlog`] drops, for example because it is full or because the
     /// same data is already queued.
-    pub(super) fn push(&mut self, from: usize, to: usize, queued_message: Waiting<M>) -> Vec<M> {
+    pub(super) fn push(&mut self, from: usize, to: usize, queued_message: QueuedMessage<M>) -> Vec<M> {
         let mut lost_messages = Vec::new();
         let duplicate = self.link_mut(from, to).backlog.push(queued_message, |message| lost_messages.push(message));
         lost_messages.extend(duplicate);
@@ -133,7 +133,7 @@ impl<M> Links<M> {
             return None;
         }
 
-        let Waiting { since: queued_at, bytes, message, .. } = link.backlog.pop()?;
+        let QueuedMessage { since: queued_at, bytes, message, .. } = link.backlog.pop()?;
         // The message first leaves the sender's interface, and then crosses the link.
         let sent_at = self.send_bytes(from, now.max(queued_at.as_nanos() as Time), bytes);
         let link = self.link_mut(from, to);
@@ -209,9 +209,9 @@ mod tests {
     const SECOND: Time = 1_000_000_000;
 
     /// Creates a queue entry. It is a bulk message if `bulk_number` is given, which identifies its data.
-    const fn queued_message(bulk_number: Option<u64>, bytes: usize, message: char) -> Waiting<char> {
+    const fn queued_message(bulk_number: Option<u64>, bytes: usize, message: char) -> QueuedMessage<char> {
         let bulk = if let Some(number) = bulk_number { Some((0, number)) } else { None };
-        Waiting { since: Duration::ZERO, bytes, bulk, message }
+        QueuedMessage { since: Duration::ZERO, bytes, bulk, message }
     }
 
     /// Pops all the messages that node 0 can send to node 1 at `now`, each with the time at which its last byte is

@@ -1,6 +1,6 @@
 //! The simulation engine's data types: scheduled events, the state of each simulated node, and the observations from
-//! which the engine schedules further events. An [`Aim`] is a kind of targeted fault, which deliberately creates a rare
-//! situation.
+//! which the engine schedules further events. An [`TargetedFault`] is a kind of targeted fault, which deliberately
+//! creates a rare situation.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -10,13 +10,13 @@ use std::{
 use paxos_codec::encoded_len;
 use paxos_host::writer::Writer;
 use paxos_messages::{Ballot, Fact, Observed, Slot};
-use paxos_process::{NodeId, NodeSet, Pace, Past, Silence};
+use paxos_process::{AdaptiveTimeouts, MessageGaps, NodeId, NodeSet, Past};
 use paxos_wal::Image;
 use serde::Serialize;
 
 use super::{
-    Aim, Counts, Kind, System,
-    agenda::Time,
+    Counts, Kind, System, TargetedFault,
+    event_queue::Time,
     storage::{SimulatedLog, encode_record},
 };
 use crate::{Happening, Packet, world::StepLimit};
@@ -61,10 +61,10 @@ pub(super) enum SimEvent<P: Observed> {
     /// A fault of this kind starts. The time is the mean interval until the next one.
     RandomFault(Kind, Time),
     /// A targeted fault starts.
-    TargetedFault(Aim),
-    /// A node whose disk was slowed down by [`Aim::PowerCut`] loses power.
+    TargetedFault(TargetedFault),
+    /// A node whose disk was slowed down by [`TargetedFault::PowerCut`] loses power.
     PowerCut(Position),
-    /// The messages held back by [`Aim::HeldAnswers`] are delivered.
+    /// The messages held back by [`TargetedFault::HeldAnswers`] are delivered.
     ReleaseHeldMessages,
     /// An absent node returns if the time has come.
     TryEndAbsence(Absence),
@@ -88,7 +88,7 @@ pub(super) struct Machine<P: Observed> {
     /// Events that have arrived but haven't been processed yet.
     pub(super) inbox: VecDeque<InboxEvent<P>>,
     /// While messages and requests are waiting for overdue timers, the events that remain from the last time the node
-    /// read its clock. See [`Overdue`](paxos_process::Overdue).
+    /// read its clock. See [`BatchOrder`](paxos_process::BatchOrder).
     pub(super) collected_events: Option<CollectedEvents>,
     /// Counts the node's messages to itself since its last event of another kind. They take no simulated time, so a
     /// loop of them would stop the clock.
@@ -124,9 +124,9 @@ pub(super) struct Machine<P: Observed> {
     /// Whether the batch contains a message from another node.
     pub(super) heard_from_peer: bool,
     /// Adapts the timers that wait for another node, according to how long it usually stays silent.
-    pub(super) silence: Silence,
+    pub(super) silence: MessageGaps,
     /// Lengthens timeouts when links or disks are slow, and after failed ballots.
-    pub(super) pace: Pace,
+    pub(super) pace: AdaptiveTimeouts,
     /// The disk fault that will hit the node's next sync.
     pub(super) next_sync_fault: Option<Kind>,
     /// In a restart loop, how many more times the node will crash soon after restarting.
@@ -136,7 +136,7 @@ pub(super) struct Machine<P: Observed> {
     /// Whether the node has ever restarted without its data.
     pub(super) has_lost_disk: bool,
     /// What the node has learned from each peer's messages about the data that this peer must have on disk. Only runs
-    /// with [`Aim::OldCopy`] track this.
+    /// with [`TargetedFault::OldCopy`] track this.
     pub(super) evidence: BTreeMap<NodeId, Evidence>,
     /// The state of the process before the first record in `log`. Recovery is checked by replaying the records on a
     /// copy.
@@ -202,7 +202,7 @@ pub(super) struct Outage {
     pub(super) max_timer_factor: u32,
 }
 
-/// The messages to a leader that [`Aim::HeldAnswers`] is holding back, with their sizes.
+/// The messages to a leader that [`TargetedFault::HeldAnswers`] is holding back, with their sizes.
 pub(super) struct HeldMessages<P: Observed> {
     pub(super) leader: NodeId,
     pub(super) packets: Vec<(Packet<P::Message>, usize)>,

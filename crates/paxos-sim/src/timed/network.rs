@@ -4,15 +4,15 @@
 
 use std::{iter::from_fn, mem::take, time::Duration};
 
-use paxos_process::{NodeId, Process, Waiting};
+use paxos_process::{NodeId, Process, QueuedMessage};
 use rand::RngExt;
 
 use super::{
     Kind, Load, System,
-    agenda::Time,
     conditions::MILLISECOND,
     delay::{exponential, happens_per_mille, heavy_tail},
     engine::Engine,
+    event_queue::Time,
     frames::pack_into_frames,
     machine::{InboxEvent, SimEvent},
 };
@@ -99,7 +99,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
         let queued_at = Duration::from_nanos(self.departure_time);
         let bulk_id = S::Process::bulk(&packet.message);
         let lost_packets =
-            self.links.push(from, to, Waiting { since: queued_at, bytes, bulk: bulk_id, message: packet });
+            self.links.push(from, to, QueuedMessage { since: queued_at, bytes, bulk: bulk_id, message: packet });
         self.drop_packets(lost_packets);
         Some((from, to))
     }

@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use super::{
-    Aim, Load, System, Violation,
-    agenda::Time,
+    Load, System, TargetedFault, Violation,
     engine::Engine,
+    event_queue::Time,
     machine::{Machine, Outage},
 };
 
@@ -62,7 +62,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
     /// silent nodes and failed ballots, but not after a stall of the disks, which says nothing about the time that
     /// follows.
     fn allowed_timer_factor(&self) -> u32 {
-        let has_other_faults = self.system.aims() != [Aim::DiskStall] || !self.conditions.faults().is_empty();
+        let has_other_faults = self.system.aims() != [TargetedFault::DiskStall] || !self.conditions.faults().is_empty();
         let failed_ballots = self.nodes.iter().map(|node| node.pace.failed_ballots()).max().unwrap_or(0);
         // An adaptive timer may take twice its configured duration, and each failed ballot doubles that again.
         if self.system.measures_delays() && has_other_faults { 2 << failed_ballots } else { 1 }

@@ -7,10 +7,10 @@ use rand::{Rng, RngExt, seq::SliceRandom};
 
 use super::{
     Conditions, Kind, System,
-    agenda::Time,
     conditions::MILLISECOND,
     delay::exponential,
     engine::Engine,
+    event_queue::Time,
     machine::{SimEvent, SlowPeriod},
 };
 use crate::Choice;

@@ -7,7 +7,7 @@
 //! changes everything after its first occurrence, so the search has to rerun the simulation to see whether it still
 //! fails.
 
-use super::{Conditions, System, Violation, agenda::nanoseconds, conditions::MILLISECOND, simulate_under};
+use super::{Conditions, System, Violation, conditions::MILLISECOND, event_queue::nanoseconds, simulate_under};
 
 /// Shrinks `conditions` to fewer kinds of faults and a shorter fault phase, such that the same `seed` still produces
 /// the same kind of `violation`.

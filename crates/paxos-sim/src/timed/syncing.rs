@@ -12,13 +12,13 @@ use paxos_host::{
     successor::{Follower, TransferReason, choose_successor},
     writer::{Action, Activity, Job, JobOutcome, LogStatus},
 };
-use paxos_process::{NodeSet, Process, Silence};
+use paxos_process::{MessageGaps, NodeSet, Process};
 use rand::RngExt;
 
 use super::{
     Kind, Load, System,
-    agenda::{Time, nanoseconds},
     engine::Engine,
+    event_queue::{Time, nanoseconds},
     machine::{InboxEvent, RunningSync, SimEvent},
     storage::encode_record,
 };
@@ -116,7 +116,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
         let duration = Duration::from_nanos(sync.duration);
         node.pace.synced(duration);
         if node.writer.is_stalled(now) {
-            node.silence = Silence::default();
+            node.silence = MessageGaps::default();
         }
         node.writer.on_job_finished(now, JobOutcome::Synced(duration));
 

@@ -1,24 +1,24 @@
 //! Injects targeted faults, which use the state of the run (such as which node leads) to create rare situations.
-//! [`Aim`] describes each kind. Their durations are proportional to [`time_scale`](Engine::time_scale), and a node's
-//! `position` is its index in the engine's list of nodes.
+//! [`TargetedFault`] describes each kind. Their durations are proportional to [`time_scale`](Engine::time_scale), and a
+//! node's `position` is its index in the engine's list of nodes.
 
 use paxos_messages::Slot;
 use paxos_process::{NodeId, NodeSet};
 use rand::{RngExt, seq::SliceRandom};
 
 use super::{
-    Aim, System,
-    agenda::{Time, nanoseconds},
+    System, TargetedFault,
     conditions::MILLISECOND,
     delay::exponential,
     engine::Engine,
+    event_queue::{Time, nanoseconds},
     machine::{Absence, HeldMessages, SimEvent, SlowPeriod},
 };
 use crate::Choice;
 
 impl<S: System + ?Sized> Engine<'_, S> {
     /// Schedules the next fault of this kind for a random time later than `after`.
-    pub(super) fn schedule_targeted_fault(&mut self, aim: Aim, after: Time) {
+    pub(super) fn schedule_targeted_fault(&mut self, aim: TargetedFault, after: Time) {
         let mean_delay = self.time_scale() / 2;
         let delay = exponential(&mut self.rng, mean_delay);
         self.agenda.enter(after + delay, SimEvent::TargetedFault(aim));
@@ -26,14 +26,14 @@ impl<S: System + ?Sized> Engine<'_, S> {
 
     /// Starts a targeted fault and schedules the next one of the same kind. The most recent proposer is assumed to be
     /// the leader.
-    pub(super) fn inject_targeted_fault(&mut self, aim: Aim) {
+    pub(super) fn inject_targeted_fault(&mut self, aim: TargetedFault) {
         let scale = self.time_scale();
         // The time at which this fault ends. The next one is scheduled after that.
         let mut end = self.now;
 
         match (aim, self.observations.last_proposer) {
-            (Aim::Away, Some(leader)) => return self.start_absence(leader),
-            (Aim::Stall, Some(leader)) => {
+            (TargetedFault::Away, Some(leader)) => return self.start_absence(leader),
+            (TargetedFault::Stall, Some(leader)) => {
                 end += self.rng.random_range(scale / 4..=scale);
                 self.pause(leader, end);
                 if self.rng.random_bool(0.7) {
@@ -44,14 +44,14 @@ impl<S: System + ?Sized> Engine<'_, S> {
                 }
                 self.counts.increment_aim(aim);
             }
-            (Aim::PowerCut, leader) => {
+            (TargetedFault::PowerCut, leader) => {
                 end += self.rng.random_range(scale / 8..=scale);
                 let position = leader.map(|leader| self.position(leader)).unwrap_or_else(|| self.random_position());
                 let extra_delay = self.rng.random_range(scale / 64..=scale / 4);
                 self.nodes[position].slow_disk = SlowPeriod { until: end, extra_delay };
                 self.agenda.enter(end, SimEvent::PowerCut(position));
             }
-            (Aim::HeldAnswers, Some(leader)) => {
+            (TargetedFault::HeldAnswers, Some(leader)) => {
                 end += scale;
                 let cut_at = self.now + self.rng.random_range(0..=scale / 8);
                 let outgoing_links: Vec<_> = self.all_nodes().without(leader).iter().map(|to| (leader, to)).collect();
@@ -60,7 +60,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
                 self.agenda.enter(end, SimEvent::ReleaseHeldMessages);
                 self.held_messages = Some(HeldMessages { leader, packets: Vec::new(), is_leader_replaced: false });
             }
-            (Aim::DiskStall, leader) => {
+            (TargetedFault::DiskStall, leader) => {
                 // A node only keeps working for the first two seconds of a sync, so some stalls have to last longer.
                 end += self.rng.random_range(scale / 8..=3 * scale);
                 let leader_set: NodeSet = leader.into_iter().collect();
@@ -78,11 +78,11 @@ impl<S: System + ?Sized> Engine<'_, S> {
                 }
                 self.counts.increment_aim(aim);
             }
-            (Aim::Away | Aim::Stall | Aim::HeldAnswers, None) => {
+            (TargetedFault::Away | TargetedFault::Stall | TargetedFault::HeldAnswers, None) => {
                 // These faults need a leader, so try again later.
                 return self.agenda.enter(self.now + scale / 16 + 1, SimEvent::TargetedFault(aim));
             }
-            (Aim::Freeze, _) => {
+            (TargetedFault::Freeze, _) => {
                 end += self.rng.random_range(scale / 16..=scale / 2);
                 let spared_nodes = self.pick_few(self.all_nodes());
                 for id in self.all_nodes().difference(spared_nodes) {
@@ -91,7 +91,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
                 }
                 self.counts.increment_aim(aim);
             }
-            (Aim::OldCopy, _) => {
+            (TargetedFault::OldCopy, _) => {
                 for position in 0..self.nodes.len() {
                     if self.rng.random_bool(0.5) {
                         self.try_restore_old_copy(position);
@@ -113,11 +113,11 @@ impl<S: System + ?Sized> Engine<'_, S> {
                     self.crash_and_schedule_restart(node);
                 }
             }
-            self.counts.increment_aim(Aim::PowerCut);
+            self.counts.increment_aim(TargetedFault::PowerCut);
         }
     }
 
-    /// Starts an absence ([`Aim::Away`]) by crashing or isolating a voter, which is usually a follower.
+    /// Starts an absence ([`TargetedFault::Away`]) by crashing or isolating a voter, which is usually a follower.
     fn start_absence(&mut self, leader: NodeId) {
         let voters = self.voters();
         let id = self.pick_few(voters.without(leader)).iter().next().unwrap_or(leader);
@@ -167,8 +167,8 @@ impl<S: System + ?Sized> Engine<'_, S> {
         self.restart(absence.position);
         // Usually watch for the node to open a ballot, so that `check_returned_node` can isolate the leader.
         self.returned_node = self.rng.random_bool(0.8).then_some((id, end));
-        self.counts.increment_aim(Aim::Away);
-        self.schedule_targeted_fault(Aim::Away, end);
+        self.counts.increment_aim(TargetedFault::Away);
+        self.schedule_targeted_fault(TargetedFault::Away, end);
     }
 
     /// Isolates the leader if the node that returned from its absence has just opened a ballot. Call this after each
@@ -185,9 +185,9 @@ impl<S: System + ?Sized> Engine<'_, S> {
         }
     }
 
-    /// Schedules the release of the messages that [`Aim::HeldAnswers`] is holding back, once their recipient has been
-    /// replaced as leader. A short delay gives clients time to send requests to the old leader. Call this after each
-    /// event, passing the node that has just learned a new slot, if any.
+    /// Schedules the release of the messages that [`TargetedFault::HeldAnswers`] is holding back, once their recipient
+    /// has been replaced as leader. A short delay gives clients time to send requests to the old leader. Call this
+    /// after each event, passing the node that has just learned a new slot, if any.
     pub(super) fn check_leader_replaced(&mut self, first_learner: Option<NodeId>) {
         if let Some((held, first_learner)) = self.held_messages.as_mut().zip(first_learner)
             && held.leader != first_learner
@@ -196,7 +196,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
             held.is_leader_replaced = true;
             let release_at = self.now + self.rng.random_range(0..=self.time_scale() / 16);
             self.agenda.enter(release_at, SimEvent::ReleaseHeldMessages);
-            self.counts.increment_aim(Aim::HeldAnswers);
+            self.counts.increment_aim(TargetedFault::HeldAnswers);
         }
     }
 
@@ -235,7 +235,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
     /// The voters in the most recently chosen membership.
     pub(super) fn voters(&self) -> NodeSet {
         let history = self.world.history();
-        let initial_quorums = || history.first_members().map(|members| members.quorums);
+        let initial_quorums = || history.initial_members().map(|members| members.quorums);
         history
             .voters
             .quorums_at(Slot::END)

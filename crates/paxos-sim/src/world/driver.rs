@@ -397,8 +397,8 @@ fn membership_changes<P: Observed>(process: &P, fact: &Fact<P::Decree>) -> Vec<(
         _ => return Vec::new(),
     };
 
-    let parse_change = |value| process.change_of_members(value)?.parse().ok();
-    let slot_values = first_slot.and_later().zip(values);
+    let parse_change = |value| process.membership_change(value)?.parse().ok();
+    let slot_values = first_slot.onwards().zip(values);
     let changes = slot_values.filter_map(|(slot, value)| Some((parse_change(value)?, slot, value)));
     changes.map(|(change, slot, value)| (slot, value.clone(), change)).collect()
 }

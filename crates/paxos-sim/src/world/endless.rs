@@ -91,13 +91,13 @@ impl LoopDetector {
         self.steps.count_own_message(node);
         let Some(excess_steps) = self.steps.taken.checked_sub(self.steps.limit) else { return };
 
-        let is_repeated = excess_steps <= MAX_CYCLE_LENGTH && self.is_repeated(state());
+        let is_repeated = excess_steps <= MAX_CYCLE_LENGTH && self.check_repetition(state());
         if is_repeated || network_size > self.max_network_size {
             self.steps.report_own_messages(node);
         }
     }
 
-    fn is_repeated(&mut self, state: u64) -> bool {
+    fn check_repetition(&mut self, state: u64) -> bool {
         let is_repeated = self.state_at_limit == Some(state);
         self.state_at_limit.get_or_insert(state);
         is_repeated

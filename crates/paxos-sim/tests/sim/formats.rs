@@ -4,7 +4,7 @@
 use paxos_basic::Replica;
 use paxos_sim::{
     Script, World,
-    timed::{Aim, Kind},
+    timed::{Kind, TargetedFault},
 };
 
 /// A replay's result lines must never change, not even the plural in `1 unsynced records`, because generated tests and
@@ -81,7 +81,7 @@ fn counter_names_do_not_change() {
     );
 
     assert_eq!(
-        Aim::ALL.iter().map(|aim| aim.name()).collect::<Vec<_>>().join("; "),
+        TargetedFault::ALL.iter().map(|aim| aim.name()).collect::<Vec<_>>().join("; "),
         "returns behind a partition; leaders stalled; pauses of several nodes; old copies; power cuts during a \
          sync; answers held across an election; stalls of disks"
     );

@@ -9,7 +9,7 @@ use paxos_process::{EffectsOf, Event, EventOf, NodeId, NodeSet, Process, Wait};
 use paxos_quorums::Quorums;
 use paxos_sim::{
     Disk, Happening, Setting, Watch, World,
-    timed::{Aim, Conditions, Kind, Limits, Load, Run, System, Violation, simulate_under},
+    timed::{Conditions, Kind, Limits, Load, Run, System, TargetedFault, Violation, simulate_under},
 };
 
 const N1: NodeId = NodeId(1);
@@ -96,8 +96,10 @@ fn a_fault_lasts_until_a_slow_node_finishes_its_batch() {
 #[test]
 fn a_fault_lasts_until_a_slow_disk_finishes_its_sync() {
     // This fault starts by slowing a disk down. The fault phase ends before the power is cut.
-    let cluster =
-        Cluster { targeted_faults: vec![Aim::PowerCut], ..Cluster::just_before_faults_end([Action::SendAfterSync]) };
+    let cluster = Cluster {
+        targeted_faults: vec![TargetedFault::PowerCut],
+        ..Cluster::just_before_faults_end([Action::SendAfterSync])
+    };
     assert_waits_for_last_event(&cluster, &no_faults());
 }
 
@@ -182,7 +184,7 @@ struct Cluster {
     /// The links to cut, as `(time, sender, receiver)`.
     cuts: Vec<(Duration, NodeId, NodeId)>,
     /// The targeted faults to inject.
-    targeted_faults: Vec<Aim>,
+    targeted_faults: Vec<TargetedFault>,
     adapts_timers: bool,
 }
 
@@ -242,7 +244,7 @@ impl System for Cluster {
         self.cuts.clone()
     }
 
-    fn aims(&self) -> &[Aim] {
+    fn aims(&self) -> &[TargetedFault] {
         &self.targeted_faults
     }
 
@@ -273,7 +275,7 @@ impl Load<ScriptedProcess> for Schedule {
 
     fn see(&mut self, _: Duration, _: &Happening<'_, ScriptedProcess>) {}
 
-    fn mended(&mut self, _: Duration) {}
+    fn on_faults_end(&mut self, _: Duration) {}
 
     fn has_recovered(&self, _: NodeSet, _: &World<ScriptedProcess>) -> bool {
         false

@@ -186,7 +186,7 @@ impl Cluster for ProcessCluster {
         let deadline = Instant::now() + STEP_TIMEOUT;
         while self.ready_nodes.len() < self.config.nodes.len() {
             let Some(node) = self.handle_next_event(deadline)? else { continue };
-            let reason = self.supervisor.cluster.last_words(node);
+            let reason = self.supervisor.cluster.last_log_message(node);
             if self.supervisor.cluster.cause(node) != Cause::PortTaken {
                 return Err(format!("{node} exited while starting: {reason}"));
             }
@@ -231,7 +231,7 @@ impl Cluster for ProcessCluster {
         // `crash` consumes the exits that it causes, so any exit that is still queued was unexpected.
         while let Ok(exited) = self.handle_next_event(Instant::now()) {
             if let Some(exited_node) = exited {
-                self.unexpected_exits.insert(exited_node, self.supervisor.cluster.last_words(exited_node));
+                self.unexpected_exits.insert(exited_node, self.supervisor.cluster.last_log_message(exited_node));
             }
         }
 

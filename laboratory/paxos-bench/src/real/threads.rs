@@ -14,7 +14,7 @@ use std::{
 use paxos_catalogue::StoreNode;
 use paxos_kv::{Ask, Output, Reply, Request, client::Config as ClientConfig};
 use paxos_messages::Timed as _;
-use paxos_node::{Carried, Config, Disk, Identity, Node, Observer, free_addresses};
+use paxos_node::{Config, Disk, Identity, Node, Observer, TokenCarrying, free_addresses};
 use paxos_process::{EventOf, NodeId, NodeSet};
 use serde::Serialize;
 
@@ -62,7 +62,7 @@ struct Member<P: StoreNode> {
     id: NodeId,
     disk: MemoryDisk<P::Record>,
     /// The running node, or `None` while it is down.
-    node: Option<Node<P, Carried<P, Ask, Reply>>>,
+    node: Option<Node<P, TokenCarrying<P, Ask, Reply>>>,
     observer: NodeObserver,
 }
 
@@ -117,7 +117,7 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Cluster for ThreadCluster<'_, P, M> {
                 listen,
                 peers,
                 durations: Box::new(move |timer: P::Timer| timer.length(&timeouts)),
-                answers: Carried::new(to_node_request, Output::answer),
+                answers: TokenCarrying::new(to_node_request, Output::answer),
                 key: None,
                 seed: self.seed ^ (u64::from(id.0) << 32),
                 delay: Duration::ZERO,

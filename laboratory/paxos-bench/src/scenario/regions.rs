@@ -30,7 +30,7 @@ fn theoretical_latency(cell: &Cell, region_index: usize) -> Option<f64> {
     let replies_needed = match cell.contender.protocol {
         Protocol::Epaxos => {
             let quorums = cell.contender.initial_quorums(&cell.setting).ok()?;
-            let outside_fast_quorum = usize::from(Egalitarian::of(&quorums).outside_fast());
+            let outside_fast_quorum = usize::from(Egalitarian::of(&quorums).fast_fault_tolerance());
             delays.len() - outside_fast_quorum
         }
         _ => cell.contender.phase2_quorum.map_or(nodes.len() / 2, |quorum_size| usize::from(quorum_size) - 1),

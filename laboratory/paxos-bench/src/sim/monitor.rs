@@ -131,7 +131,7 @@ impl<P: StoreNode> Load<P> for Monitor {
         }
     }
 
-    fn mended(&mut self, _: Duration) {}
+    fn on_faults_end(&mut self, _: Duration) {}
 
     /// Always true, because the benchmark's steps decide when the run ends.
     fn has_recovered(&self, _: NodeSet, _: &World<P>) -> bool {

@@ -10,7 +10,7 @@ use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
 use paxos_sim::{
     Invariant,
-    timed::{Agenda, Engine, Work},
+    timed::{Engine, EventQueue, Work},
 };
 
 use super::cluster::Cluster;
@@ -49,7 +49,7 @@ pub(crate) fn simulate<P: StoreNode>(
         nodes: NodeSet::first(setting.nodes.len() as u8),
         engine,
         clients: Clients::new(setting, contender.protocol.has_leader(), seed),
-        agenda: Agenda::new(),
+        agenda: EventQueue::new(),
         membership_changes: VecDeque::new(),
         powered_off: NodeSet::EMPTY,
         unprocessed_responses: Vec::new(),
@@ -87,7 +87,7 @@ struct Simulation<'a, P: StoreNode, M: Fn(NodeId) -> P> {
     nodes: NodeSet,
     engine: Engine<'a, Cluster<'a, M>>,
     clients: Clients,
-    agenda: Agenda<SimEvent>,
+    agenda: EventQueue<SimEvent>,
     /// The unfinished membership changes, each as the node that joins and the node that leaves.
     membership_changes: VecDeque<(Option<NodeId>, Option<NodeId>)>,
     powered_off: NodeSet,

@@ -38,7 +38,8 @@ fn a_session_ends_when_its_cluster_is_replaced() {
         let runtime = Builder::new_current_thread().enable_all().build().unwrap();
         let [busy_client, idle_client] = [(); 2].map(|()| Client::new(client_config(&machines)));
         // `stay` keeps this client from ever switching to another cluster.
-        let pinned_client = Client::new(Config { deadline: Duration::from_secs(1), ..client_config(&machines) }).stay();
+        let pinned_client =
+            Client::new(Config { deadline: Duration::from_secs(1), ..client_config(&machines) }).pin_cluster();
         eventually("the first read", || runtime.block_on(pinned_client.get("first")).is_ok());
         for client in [&idle_client, &busy_client] {
             runtime.block_on(client.put("old", "1")).unwrap();

@@ -134,7 +134,7 @@ impl Nodes {
         ensure!(!self.stop.load(Relaxed), "the cluster was stopped with Ctrl-C");
 
         for (node, NodeProcess { process, stderr, .. }) in lock(&self.running).iter_mut() {
-            let Some(status) = process.ends_by(Instant::now()) else { continue };
+            let Some(status) = process.wait_until(Instant::now()) else { continue };
             let stderr = stderr.finish();
             let last_line = stderr.lines().last().unwrap_or_default();
             ensure!(status.code() != Some(IO_ERROR_EXIT_CODE), "cannot run {node}: {last_line}");

@@ -66,7 +66,7 @@ pub(super) fn message_seeds() -> Vec<Seed> {
         ("fetch", Message::Fetch { from: slot, partial: Some((Slot(9), 2)) }),
         ("learn", Message::Learn { slot, value: entry }),
         ("snapshot", Message::Snapshot(sample_snapshot_part())),
-        ("remind", Message::Remind { life: 1, highest: Some(ballot) }),
+        ("remind", Message::Remind { incarnation: 1, highest: Some(ballot) }),
     ];
 
     let value = String::from("blue");

@@ -128,7 +128,9 @@ impl Operator {
                     }
                     (true, "done".into())
                 }
-                Err(ChangeFailure::Rejected(objection)) => (!objection.may_pass(), format!("rejected: {objection}")),
+                Err(ChangeFailure::Rejected(objection)) => {
+                    (!objection.is_transient(), format!("rejected: {objection}"))
+                }
                 Err(ChangeFailure::NotDone(reason) | ChangeFailure::Unknown(reason)) => (false, reason),
             };
 

@@ -4,7 +4,7 @@ use std::{mem, rc::Rc};
 
 use paxos_host::{readiness::tolerated, start::Intent};
 use paxos_process::{NodeId, NodeSet};
-use paxos_sim::timed::{Aim, Kind};
+use paxos_sim::timed::{Kind, TargetedFault};
 use rand::RngExt;
 
 use super::Operator;
@@ -143,7 +143,7 @@ impl Operator {
 
         self.kill(id);
         self.log(format_args!("replace {id}'s data directory with the outdated copy"));
-        self.world.checker.count(Aim::OldCopy.name());
+        self.world.checker.count(TargetedFault::OldCopy.name());
         node.disk.replace(copy);
         self.start(id);
         Some(())
@@ -155,7 +155,7 @@ impl Operator {
             self.kill(node);
             let was_syncing = self.installations[&node].node.disk.borrow_mut().log.lose_unsynced();
             if was_syncing {
-                self.world.checker.count(Aim::PowerCut.name());
+                self.world.checker.count(TargetedFault::PowerCut.name());
             }
         }
 

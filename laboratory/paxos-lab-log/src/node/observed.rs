@@ -50,20 +50,20 @@ impl Observed for Node {
     }
 
     /// Returns the values that can be chosen without a client proposing them.
-    fn unasked() -> Vec<Entry> {
+    fn implicit_values() -> Vec<Entry> {
         vec![Entry::Noop]
     }
 
-    fn first_members(&self) -> Option<String> {
+    fn initial_members(&self) -> Option<String> {
         Some(format!("members 0:{}, window {}", space_prefixed(self.cluster.first), self.cluster.alpha?))
     }
 
-    fn change_of_members(&self, value: &Entry) -> Option<String> {
+    fn membership_change(&self, value: &Entry) -> Option<String> {
         new_voters(value).map(|_| value.to_string())
     }
 
     /// A search only fires heartbeat timers, because it starts elections with requests.
-    fn is_searched(timer: Self::Timer) -> bool {
+    fn may_fire_in_search(timer: Self::Timer) -> bool {
         timer == Self::Timer::Heartbeat
     }
 

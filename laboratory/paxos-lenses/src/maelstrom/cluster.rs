@@ -178,7 +178,7 @@ impl Cluster {
     pub(super) fn collect_unexpected_exits(&mut self) -> Vec<String> {
         let mut exits = Vec::new();
         for (index, node) in self.nodes.iter_mut().enumerate() {
-            if let Some(status) = node.process.as_mut().and_then(|(child, _)| child.ends_by(Instant::now())) {
+            if let Some(status) = node.process.as_mut().and_then(|(child, _)| child.wait_until(Instant::now())) {
                 node.process = None;
                 exits.push(format!("{} exited unexpectedly: {status}", node_name(index)));
             }

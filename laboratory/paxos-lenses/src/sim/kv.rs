@@ -22,7 +22,7 @@ use crate::sweep::{
 /// Simulates the requested seeds and prints the results.
 pub(super) fn run(flags: &Kv) -> anyhow::Result<ExitCode> {
     let plan = Plan {
-        protocol: Some(flags.protocol.world().to_owned()),
+        protocol: Some(flags.protocol.script_name().to_owned()),
         nodes: Some(flags.nodes),
         features: Some(vec![Feature::Snapshots]),
         // Allow every kind of random fault, but no targeted ones ("aims").
@@ -91,7 +91,7 @@ fn print_results(flags: &Kv, totals: &Totals) -> u8 {
             violation.map(|(seed, violation)| json!({"seed": seed, "violation": violation.to_string()}));
         let event_counts = counts.iter().map(|(kind, count)| (kind.name().to_owned(), count.into()));
         say(json!({
-            "verdict": verdict, "protocol": protocol.world(), "seed": first_seed, "runs": runs,
+            "verdict": verdict, "protocol": protocol.script_name(), "seed": first_seed, "runs": runs,
             "runs_wanted": requested_runs, "answered": completed, "refused": rejected, "unknown": unknown,
             "asked_again": retried, "twice": duplicate_commands, "expired": expired,
             "restored": installed_snapshots, "undecided": undecided, "choices": counts.choices,

@@ -84,7 +84,7 @@ impl<P: Observed<Request = Request<String>> + Clone + Hash> Load<P> for BasicLoa
         }
     }
 
-    fn mended(&mut self, _: Duration) {
+    fn on_faults_end(&mut self, _: Duration) {
         self.faults_ended = true;
     }
 

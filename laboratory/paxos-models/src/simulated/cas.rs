@@ -210,7 +210,7 @@ where
         }
     }
 
-    fn mended(&mut self, _: Duration) {
+    fn on_faults_end(&mut self, _: Duration) {
         self.final_reads = Some(self.members.iter().map(|id| (id, VecDeque::from(KEYS))).collect());
     }
 
@@ -219,7 +219,7 @@ where
         nodes.iter().all(|id| final_reads.get(&id).is_some_and(VecDeque::is_empty))
     }
 
-    fn complaint(&mut self, _: &World<P>) -> Option<String> {
+    fn failure(&mut self, _: &World<P>) -> Option<String> {
         let calls = self.history();
         self.history.find_problem(&calls)
     }

@@ -375,7 +375,7 @@ impl<P: Coordinator> Load<P> for CoordinationLoad {
         }
     }
 
-    fn mended(&mut self, now: Duration) {
+    fn on_faults_end(&mut self, now: Duration) {
         self.faults_ended_at = Some(now);
     }
 
@@ -396,7 +396,7 @@ impl<P: Coordinator> Load<P> for CoordinationLoad {
             && stores.all(|store| store.revision() == revision && store.leases().next().is_none())
     }
 
-    fn complaint(&mut self, _: &World<P>) -> Option<String> {
+    fn failure(&mut self, _: &World<P>) -> Option<String> {
         self.observations.check().err()
     }
 }

@@ -219,7 +219,7 @@ impl<P: Observed<Request = Request<Note>, Output = Output<Note>> + Clone + Hash>
         }
     }
 
-    fn mended(&mut self, _: Duration) {
+    fn on_faults_end(&mut self, _: Duration) {
         self.final_reads = Some(self.members.iter().flat_map(|id| KEYS.map(|key| (id, key))).collect());
     }
 
@@ -227,7 +227,7 @@ impl<P: Observed<Request = Request<Note>, Output = Output<Note>> + Clone + Hash>
         self.final_reads.as_ref().is_some_and(|reads| reads.iter().all(|(id, _)| !nodes.contains(*id)))
     }
 
-    fn complaint(&mut self, _: &World<P>) -> Option<String> {
+    fn failure(&mut self, _: &World<P>) -> Option<String> {
         let calls = self.history();
         self.history.find_problem(&calls)
     }

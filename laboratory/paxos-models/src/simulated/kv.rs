@@ -353,7 +353,7 @@ impl<P: Observed<Request: From<Request>, Output = Output> + Clone + Hash> Load<P
         }
     }
 
-    fn mended(&mut self, _: Duration) {
+    fn on_faults_end(&mut self, _: Duration) {
         self.faults_ended = true;
     }
 
@@ -367,7 +367,7 @@ impl<P: Observed<Request: From<Request>, Output = Output> + Clone + Hash> Load<P
         members.iter().all(|id| self.applied.get(&id).is_some_and(|applied| *applied >= recovery_slot))
     }
 
-    fn complaint(&mut self, _: &World<P>) -> Option<String> {
+    fn failure(&mut self, _: &World<P>) -> Option<String> {
         let history = self.history();
         self.observations.find_problem(&history)
     }

@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, hash::Hash, sync::Arc, time::Duration};
 
 use paxos_messages::{
     Bytes, Fact, Observed, Slot,
-    multi::{Entry, Output, PART, Request},
+    multi::{Entry, MAX_PART_BYTES, Output, Request},
 };
 use paxos_multi::Options;
 use paxos_process::{NodeId, NodeSet};
@@ -80,7 +80,7 @@ pub struct MultiLoad {
 /// Returns snapshot data that spans two parts and repeats a single letter. Consecutive numbers give different letters,
 /// so a mixture of parts from two recent snapshots is detectable, even if the same node took both.
 fn distinct_snapshot(number: u64) -> Bytes {
-    vec![b'a' + (number % 26) as u8; PART + 1].into()
+    vec![b'a' + (number % 26) as u8; MAX_PART_BYTES + 1].into()
 }
 
 impl MultiLoad {
@@ -244,11 +244,11 @@ where
         }
     }
 
-    fn mended(&mut self, _: Duration) {
+    fn on_faults_end(&mut self, _: Duration) {
         self.faults_ended = true;
     }
 
-    fn complaint(&mut self, _: &World<P>) -> Option<String> {
+    fn failure(&mut self, _: &World<P>) -> Option<String> {
         self.snapshot_problem.take()
     }
 

@@ -106,7 +106,7 @@ impl<P: Observed + Clone + Hash> Load<P> for ScheduleLoad<P> {
         }
     }
 
-    fn mended(&mut self, _: Duration) {}
+    fn on_faults_end(&mut self, _: Duration) {}
 
     /// Always true, because a scheduled run doesn't check for recovery.
     fn has_recovered(&self, _: NodeSet, _: &World<P>) -> bool {

@@ -146,7 +146,9 @@ fn store_on_log<L: Log + Tunable>(
 /// Returns a cluster that runs the store on CASPaxos registers. Each register remembers only three responses, so that
 /// sessions expire.
 fn store_on_registers() -> Kv<impl Fn(NodeId, Quorums) -> paxos_registers::Registers> {
-    simulated::kv(3, simulated::STORE, |id, quorums, _| paxos_registers::Registers::new(id, quorums).remembering(3))
+    simulated::kv(3, simulated::STORE, |id, quorums, _| {
+        paxos_registers::Registers::new(id, quorums).with_max_responses(3)
+    })
 }
 
 /// Returns a cluster that runs the store on Egalitarian Paxos. Each node retains only a few executed commands, so that
@@ -160,7 +162,10 @@ fn store_on_epaxos_retaining(
     retained_commands: u64,
 ) -> Kv<impl Fn(NodeId, Quorums) -> paxos_registers::Egalitarian> {
     simulated::kv(nodes, simulated::STORE, move |id, quorums, _| {
-        paxos_registers::Egalitarian::new(id, quorums).tuned(Tuning::NONE).remembering(3).retaining(retained_commands)
+        paxos_registers::Egalitarian::new(id, quorums)
+            .tuned(Tuning::NONE)
+            .with_max_responses(3)
+            .retaining(retained_commands)
     })
 }
 

@@ -193,7 +193,7 @@ fn checkpoints_restore_an_acceptor_after_any_four_calls() {
     // Calls 0 to 2 invoke the acceptor's methods directly, and the others each deliver one of the messages.
     let make_call = |acceptor: &mut Acceptor<char>, kind: usize| match kind {
         0 | 1 => acceptor.forget_below(Slot(kind as u64 + 1)),
-        2 => acceptor.recall(Some(LOW_BALLOT), Slot(1), &mut Effects::new()),
+        2 => acceptor.finish_recovery(Some(LOW_BALLOT), Slot(1), &mut Effects::new()),
         _ => acceptor.step(receive(PEER, messages[kind - 3].clone()), &mut Effects::new()),
     };
     let call_kinds = 3 + messages.len();
@@ -240,7 +240,7 @@ fn checkpoints_restore_a_proposer_after_disk_recovery() {
 fn checkpoints_restore_a_node_that_has_received_part_of_a_snapshot() {
     let offset = 0;
     let part_bytes = 3;
-    let parts = || SnapshotPart::cut(Slot(5), &b"a state"[..].into(), offset, part_bytes);
+    let parts = || SnapshotPart::split(Slot(5), &b"a state"[..].into(), offset, part_bytes);
 
     let events: Vec<_> = parts().map(|part| receive(PEER, Message::<String>::Snapshot(part))).collect();
     check_in_isolation(&paxos_learner::multi::Learner::new(majority(), 0), &events, 1);

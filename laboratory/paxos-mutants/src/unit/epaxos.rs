@@ -135,7 +135,7 @@ fn execution_checks<P: SameInterfaceAs<Epaxos>>(make: &impl Fn(NodeId, Quorums) 
     // This node executes node 2's first command, and then receives a snapshot that doesn't include it.
     let mut snapshot_receiver = Harness::new(make, 3);
     snapshot_receiver.receive(2, commit(2, &[])).receive(3, Message::Gone { id: first_id(3) });
-    let end = Some((depends_on(&[3]), paxos_epaxos::Numbers::default()));
+    let end = Some((depends_on(&[3]), paxos_epaxos::KeyCounters::default()));
     let only_page = paxos_epaxos::Page { snapshot: 1, index: 0, keys: Vec::new(), later: Vec::new(), end };
     snapshot_receiver.receive(3, Message::Page(only_page.into()));
 

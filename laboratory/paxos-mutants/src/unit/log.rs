@@ -196,9 +196,9 @@ fn recovery_checks<P: SameInterfaceAs<Replica<char>> + Observed>(new_node: &impl
 
     let old_incarnation = 7;
     let mut recovering_node = restart_from(vec![Record::Forgotten(old_incarnation)]);
-    let uses_new_incarnation = recovering_node.step(Event::Start).has_sent(
-        |message| matches!(message, Message::Recall { life: incarnation } if *incarnation != old_incarnation),
-    );
+    let uses_new_incarnation = recovering_node
+        .step(Event::Start)
+        .has_sent(|message| matches!(message, Message::Recall { incarnation } if *incarnation != old_incarnation));
 
     let vote_records = new_node().receive(2, accept(HIGH_BALLOT, 0, 'a', 0)).out.records.clone();
     let withholds_promise = new_node().node.without_memory(old_incarnation).is_some_and(|node| {

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use paxos_epaxos::{Cell, CommandId, Content, Deps, Message, Note, Numbers, Output, Page, Record, Report, Request};
+use paxos_epaxos::{Cell, CommandId, Content, Deps, KeyCounters, Message, Note, Output, Page, Record, Report, Request};
 use paxos_messages::{Ballot, Tunable as _, Tuning};
 use paxos_process::{EffectsOf, Event, EventOf, NodeSet, Outgoing, Process};
 use paxos_quorums::Egalitarian;
@@ -32,9 +32,11 @@ impl Rules<Epaxos> for WrongEpaxos {
 
         let (from, message) = match (bug, &mut event) {
             (E8, Event::Request(Request::Compact)) => {
-                return self.restart_from_lossy_checkpoint(|_| Numbers::default());
+                return self.restart_from_lossy_checkpoint(|_| KeyCounters::default());
             }
-            (E12, Event::Request(Request::Compact)) => return self.restart_from_lossy_checkpoint(Numbers::of_executed),
+            (E12, Event::Request(Request::Compact)) => {
+                return self.restart_from_lossy_checkpoint(KeyCounters::of_executed);
+            }
             (_, Event::Receive { from, message }) => (*from, message),
             _ => return vec![event],
         };
@@ -136,9 +138,9 @@ impl Rules<Epaxos> for WrongEpaxos {
 }
 
 impl WrongEpaxos {
-    /// E8 and E12: restarts the replica from a checkpoint that keeps only part of each key's `Numbers` (the highest IDs
-    /// of the commands that accessed it), as selected by `keep`.
-    fn restart_from_lossy_checkpoint(&mut self, keep: fn(&Numbers) -> Numbers) -> Vec<EventOf<Epaxos>> {
+    /// E8 and E12: restarts the replica from a checkpoint that keeps only part of each key's `KeyCounters` (the highest
+    /// IDs of the commands that accessed it), as selected by `keep`.
+    fn restart_from_lossy_checkpoint(&mut self, keep: fn(&KeyCounters) -> KeyCounters) -> Vec<EventOf<Epaxos>> {
         let records = self.replica.checkpoint();
         self.replica = Epaxos::new(self.replica.id(), self.quorums).tuned(Tuning::NONE);
 

@@ -101,8 +101,8 @@ impl<V: Value> WrongLog<V> {
         };
 
         let slot = match bug {
-            Mutant::G2 if !proposer.has_room() && proposed_voters().is_some() => proposer.known_voters(),
-            Mutant::G5 if !proposer.may_propose() && proposer.serves_from()? <= learned => learned,
+            Mutant::G2 if !proposer.has_room() && proposed_voters().is_some() => proposer.voters_known_below(),
+            Mutant::G5 if !proposer.may_propose() && proposer.first_free_slot()? <= learned => learned,
             _ => return None,
         };
 
@@ -145,7 +145,7 @@ impl<V: Value> WrongLog<V> {
     }
 
     fn parse_change(&self, value: &Entry<V>) -> Option<Change> {
-        self.replica.change_of_members(value)?.parse().ok()
+        self.replica.membership_change(value)?.parse().ok()
     }
 
     /// The new voters, if `value` is a membership change that specifies them.

@@ -136,7 +136,7 @@ impl<V: Value> Probe<V> {
     pub(super) fn slots_accessors(&mut self) {
         self.slot_pair = self.slots.first().map(|(slot, value)| (slot, *value));
         self.optional_slot = self.slots.last().map(|(slot, _)| slot);
-        self.b = self.slots.from(self.a).next().map_or(self.limit, |(slot, _)| slot);
+        self.b = self.slots.iter_from(self.a).next().map_or(self.limit, |(slot, _)| slot);
         self.a = self.slots.get(self.a).map_or(self.limit, |value| *value);
     }
 
@@ -184,7 +184,7 @@ impl<V: Value> Probe<V> {
     pub(super) fn shared_slots_accessors(&mut self) {
         self.optional_slot = self.shared_slots.first();
         self.b = self.shared_slots.end();
-        self.a = self.shared_slots.from(self.a).next().map_or(self.limit, |(slot, _)| slot);
+        self.a = self.shared_slots.iter_from(self.a).next().map_or(self.limit, |(slot, _)| slot);
     }
 
     pub(super) fn shared_slots_updates(&mut self) {
@@ -202,7 +202,7 @@ impl<V: Value> Probe<V> {
 
     pub(super) fn shared_slots_move_below(&mut self, out: &mut Effects<V>) {
         self.shared_slots.move_below(self.a, &mut self.log, |first, votes| {
-            let values = || first.and_later().zip(votes.iter().map(|vote| vote.value.clone()));
+            let values = || first.onwards().zip(votes.iter().map(|vote| vote.value.clone()));
             out.records.extend(values().map(|(slot, value)| Record::Learned(slot, value)));
             out.outputs.extend(values().map(|(slot, value)| Output::Chosen { slot, value }));
         });
@@ -215,8 +215,8 @@ impl<V: Value> Probe<V> {
         self.vote.ballot = self.proposals.ballot();
         self.optional_slot = self.proposals.iter().find(|(_, value)| **value == self.vote.value).map(|(slot, _)| slot);
 
-        self.snapshots.learned_by_all(self.a);
-        self.snapshots.read_log(self.b);
+        self.snapshots.note_learned_by_all(self.a);
+        self.snapshots.note_log_fetch(self.b);
         self.flags = (self.snapshots.newest().is_none(), self.snapshots.select(Some((self.a, 1))).is_none());
         self.a = self.snapshots.covered();
         self.b = self.snapshots.floor(self.b);

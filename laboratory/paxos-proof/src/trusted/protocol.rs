@@ -162,7 +162,7 @@ pub(crate) const ROLES: Protocol = Protocol {
         PHASE_FILE,
         MESSAGES_FILE,
         REFUSAL_FILE,
-        PATIENCE_FILE,
+        RETRY_BACKOFF_FILE,
         OUTSTANDING_FILE,
         EVENT_FILE,
         PROPOSALS_FILE,
@@ -203,12 +203,12 @@ pub(crate) const LEARNER: Protocol = Protocol {
         code("crates/paxos-learner/src/multi/votes.rs", &[]),
         opaque(types("crates/paxos-learner/src/multi/requests.rs", &["Requests"])),
         opaque(code("crates/paxos-learner/src/multi/transfers.rs", &["Transfers"])),
-        opaque(types("crates/paxos-messages/src/multi/incoming.rs", &["Incoming"])),
+        opaque(types("crates/paxos-messages/src/multi/snapshot_parts.rs", &["SnapshotAssembler"])),
         BALLOT_FILE,
         PHASE_FILE,
         MESSAGES_FILE,
         REFUSAL_FILE,
-        PATIENCE_FILE,
+        RETRY_BACKOFF_FILE,
         EVENT_FILE,
         PROPOSALS_FILE,
         SNAPSHOTS_FILE,
@@ -231,7 +231,8 @@ pub(crate) const PHASE_FILE: File = types("crates/paxos-messages/src/phase.rs", 
 pub(crate) const MESSAGES_FILE: File =
     types("crates/paxos-messages/src/multi.rs", &["Entry", "Message", "Until", "Record", "Timer", "Request", "Output"]);
 pub(crate) const REFUSAL_FILE: File = types("crates/paxos-messages/src/multi/refusal.rs", &["Refusal"]);
-pub(crate) const PATIENCE_FILE: File = opaque(types("crates/paxos-messages/src/multi/patience.rs", &["Patience"]));
+pub(crate) const RETRY_BACKOFF_FILE: File =
+    opaque(types("crates/paxos-messages/src/multi/retry_backoff.rs", &["RetryBackoff"]));
 pub(crate) const OUTSTANDING_FILE: File =
     opaque(types("crates/paxos-messages/src/multi/outstanding.rs", &["Outstanding"]));
 pub(crate) const PROPOSALS_FILE: File = code("laboratory/paxos-proof/claims/proposals.rs", &["Proposals"]);

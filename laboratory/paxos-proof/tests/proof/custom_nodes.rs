@@ -65,10 +65,17 @@ fn report_lists_public_functions_that_the_node_never_calls() {
     let uncalled_function = "pub fn blank(&self) -> Self { Self::new() }";
     let report = prove_with_edits(
         "roles",
-        &[(ACCEPTOR, doc_comment, uncalled_function), (ACCEPTOR, "fn has_voted(", "pub fn has_voted(")],
+        &[
+            (ACCEPTOR, doc_comment, uncalled_function),
+            (ACCEPTOR, "fn restore_vote_ballot(", "pub fn restore_vote_ballot("),
+        ],
     );
 
-    assert!(report.text().contains("calls to Acceptor::blank, Acceptor::has_voted,"), "{}", report.text());
+    assert!(
+        report.text().contains("calls to Acceptor::blank, Acceptor::finish_recovery, Acceptor::restore_vote_ballot,"),
+        "{}",
+        report.text()
+    );
 }
 
 #[needs("z3")]

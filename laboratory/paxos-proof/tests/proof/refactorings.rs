@@ -78,7 +78,7 @@ fn harmless_edits_to_the_multi_paxos_roles_are_proved() {
             "highest.into_iter().for_each(|(slot, vote)| values.insert(slot, vote.value.clone()));",
             "for (slot, vote) in highest.iter() { values.insert(slot, vote.value.clone()); }",
         ),
-        ("crates/paxos-acceptor/src/multi/pages.rs", "PAGE: usize = 8", "PAGE: usize = 1_000"),
+        ("crates/paxos-acceptor/src/multi/pages.rs", "VOTES_PER_REPLY: usize = 8", "VOTES_PER_REPLY: usize = 1_000"),
     ];
     let learner_edits = [
         (

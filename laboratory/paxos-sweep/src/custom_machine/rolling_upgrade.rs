@@ -8,7 +8,7 @@ use paxos_models::simulated::CustomLoad;
 use paxos_process::{NodeId, NodeSet};
 use paxos_sim::{
     Happening, Invariant, Setting, World,
-    timed::{Aim, Limits, Load, System},
+    timed::{Limits, Load, System, TargetedFault},
 };
 use rand::{RngExt, seq::IteratorRandom};
 use rand_chacha::ChaCha8Rng;
@@ -65,7 +65,7 @@ impl<S: System<Process = UpgradableNode, Load = CustomLoad<DigitsV2>>> System fo
         self.0.limits()
     }
 
-    fn aims(&self) -> &[Aim] {
+    fn aims(&self) -> &[TargetedFault] {
         self.0.aims()
     }
 
@@ -114,7 +114,7 @@ impl UpgradeLoad {
 
         // Only initial members are candidates. A spare node keeps the new program, because it may join after the
         // switch.
-        let initial_members = world.history().first_members().map_or(nodes, |members| members.quorums.members());
+        let initial_members = world.history().initial_members().map_or(nodes, |members| members.quorums.members());
         let candidates = initial_members.iter().filter(|node| is_upgraded(*node, world) == is_rollback);
         self.pending_restart = candidates.choose(&mut self.rng);
 
@@ -166,9 +166,9 @@ impl Load<UpgradableNode> for UpgradeLoad {
         self.clients.see(now, happening);
     }
 
-    fn mended(&mut self, now: Duration) {
+    fn on_faults_end(&mut self, now: Duration) {
         self.can_roll_back = false;
-        Load::<UpgradableNode>::mended(&mut self.clients, now);
+        Load::<UpgradableNode>::on_faults_end(&mut self.clients, now);
     }
 
     fn stopped(&self) -> NodeSet {
@@ -186,8 +186,8 @@ impl Load<UpgradableNode> for UpgradeLoad {
         self.clients.has_recovered(nodes, world) && nodes.iter().any(is_upgrade_complete)
     }
 
-    fn complaint(&mut self, world: &World<UpgradableNode>) -> Option<String> {
-        self.clients.complaint(world)
+    fn failure(&mut self, world: &World<UpgradableNode>) -> Option<String> {
+        self.clients.failure(world)
     }
 }
 

@@ -104,7 +104,7 @@ impl Nemesis {
         let cluster = &self.supervisor.cluster;
         let initial_quorums = cluster.rule.of(self.initial_members.iter().copied().collect());
         let can_recover =
-            cluster.protocol.recalls() && initial_quorums.is_ok_and(|quorums| survives_disk_loss(&quorums));
+            cluster.protocol.recovers_lost_disk() && initial_quorums.is_ok_and(|quorums| survives_disk_loss(&quorums));
 
         // A joining node may still be a learner. Without its data, it starts as a new node and never logs that it is
         // voting again.

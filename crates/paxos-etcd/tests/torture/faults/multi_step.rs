@@ -104,7 +104,7 @@ impl Cluster {
         let task_is_reached = Rc::clone(&is_reached);
         self.clients.spawn_local(async move {
             while let Err(error) = client.change_members(&goal, OPERATOR_TIMEOUT, |_, _| {}).await {
-                assert!(!matches!(&error, ChangeError::Refused(reason) if !reason.may_pass()), "{goal:?}: {error}");
+                assert!(!matches!(&error, ChangeError::Refused(reason) if !reason.is_transient()), "{goal:?}: {error}");
             }
             task_is_reached.set(true);
         });

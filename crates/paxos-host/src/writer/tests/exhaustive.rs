@@ -16,7 +16,7 @@ enum Event {
     AbandonNewLog,
     /// The next record needs a newer log format.
     NewFormat,
-    /// An idle batch, after the process has had no events for [`QUIET`].
+    /// An idle batch, after the process has had no events for [`MAX_SYNC_DELAY`].
     IdleBatch,
     /// The running job finishes slowly. If it wrote a chunk of a new log, more chunks follow.
     JobFinishes,
@@ -129,7 +129,7 @@ impl<'a> ModelDisk<'a> {
                     disk.perform_actions();
                 }
                 Event::IdleBatch => {
-                    disk.now += QUIET;
+                    disk.now += MAX_SYNC_DELAY;
                     disk.run_batch(Idle, false, false);
                 }
                 Event::JobFinishes if disk.job.is_some() => disk.finish_job(false),

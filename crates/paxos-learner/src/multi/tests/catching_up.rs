@@ -1,7 +1,7 @@
 //! Tests for learners that are missing values and catch up by fetching them from other nodes.
 //!
-//! A *page* is the reply to one `Fetch`: up to `PAGE` values, or up to `PARTS` parts of a snapshot. Snapshots are
-//! *equal* if the application declares that all nodes produce the same bytes for a slot.
+//! A *page* is the reply to one `Fetch`: up to `SLOTS_PER_FETCH` values, or up to `PARTS_PER_FETCH` parts of a
+//! snapshot. Snapshots are *equal* if the application declares that all nodes produce the same bytes for a slot.
 
 extern crate std;
 
@@ -21,7 +21,7 @@ fn catch_up(receiver: &mut Learner<u64>, sender: &mut Learner<u64>, mut is_lost:
         assert!(reply_count < 500, "the transfer must come to an end");
 
         let replies = receive(sender, LEARNER_ID, message).sends;
-        assert!(replies.len() <= PARTS.max(PAGE as usize), "the size of an answer is limited");
+        assert!(replies.len() <= PARTS_PER_FETCH.max(SLOTS_PER_FETCH as usize), "the size of an answer is limited");
         for Outgoing { to, message } in replies {
             assert_eq!(to, NodeSet::only(LEARNER_ID));
             reply_count += 1;
@@ -44,7 +44,9 @@ fn learner_with_snapshot(slot_count: u64, upto: u64, state: Bytes) -> Learner<u6
 
 #[test]
 fn a_learner_that_is_behind_fetches_all_pages() {
-    for slot_count in [0, 1, PAGE - 1, PAGE, PAGE + 1, 3 * PAGE, 3 * PAGE + 5] {
+    for slot_count in
+        [0, 1, SLOTS_PER_FETCH - 1, SLOTS_PER_FETCH, SLOTS_PER_FETCH + 1, 3 * SLOTS_PER_FETCH, 3 * SLOTS_PER_FETCH + 5]
+    {
         let mut receiver = new_learner();
         let mut sender = learner_with_slots(slot_count);
         assert_eq!(catch_up(&mut receiver, &mut sender, |_| false) as u64, slot_count, "each slot is sent once");
@@ -68,21 +70,21 @@ fn any_report_of_a_later_slot_shows_that_a_learner_is_behind() {
 #[test]
 fn a_learner_requests_the_next_page_when_half_a_page_has_arrived() {
     let mut receiver = new_learner();
-    receiver.note_chosen_below(Slot(2 * PAGE));
+    receiver.note_chosen_below(Slot(2 * SLOTS_PER_FETCH));
     receiver.fetch(NodeSet::only(LEADER), &mut Effects::new());
 
-    learn(&mut receiver, 0..PAGE / 2 - 1);
-    let out = receive(&mut receiver, LEADER, Message::Learn { slot: Slot(PAGE / 2 - 1), value: command(7) });
-    assert_eq!(out.sends[0].message, Message::Fetch { from: Slot(PAGE), partial: None });
+    learn(&mut receiver, 0..SLOTS_PER_FETCH / 2 - 1);
+    let out = receive(&mut receiver, LEADER, Message::Learn { slot: Slot(SLOTS_PER_FETCH / 2 - 1), value: command(7) });
+    assert_eq!(out.sends[0].message, Message::Fetch { from: Slot(SLOTS_PER_FETCH), partial: None });
 }
 
 #[test]
 fn a_learner_that_is_missing_exactly_one_page_does_not_request_another() {
     let mut receiver = new_learner();
-    receiver.note_chosen_below(Slot(PAGE));
+    receiver.note_chosen_below(Slot(SLOTS_PER_FETCH));
     receiver.fetch(NodeSet::only(LEADER), &mut Effects::new());
 
-    for slot in 0..PAGE {
+    for slot in 0..SLOTS_PER_FETCH {
         let out = receive(&mut receiver, LEADER, Message::Learn { slot: Slot(slot), value: command(slot) });
         assert_eq!(out.sends, [], "after slot {slot}");
     }
@@ -90,19 +92,19 @@ fn a_learner_that_is_missing_exactly_one_page_does_not_request_another() {
 
 #[test]
 fn a_learner_requests_more_of_a_snapshot_when_at_most_three_pages_are_in_flight() {
-    let state = Bytes::from(vec![7; 6 * PARTS * PART]);
+    let state = Bytes::from(vec![7; 6 * PARTS_PER_FETCH * MAX_PART_BYTES]);
     let mut receiver = new_learner().with_equal_snapshots(true);
     receiver.note_chosen_below(Slot(5));
     receiver.fetch(NodeSet::only(LEADER), &mut Effects::new());
 
     let mut parts_before_each_request = Vec::new();
-    for (part_count, part) in (1..).zip(SnapshotPart::cut(Slot(5), &state, 0, PART)) {
+    for (part_count, part) in (1..).zip(SnapshotPart::split(Slot(5), &state, 0, MAX_PART_BYTES)) {
         let out = receive(&mut receiver, LEADER, Message::Snapshot(part));
         parts_before_each_request.extend(out.sends.iter().map(|_| part_count));
     }
 
     // Each of the first three parts adds a page. After that, a whole page must arrive to make room for another.
-    assert_eq!(parts_before_each_request, [1, 2, 3, PARTS, 2 * PARTS]);
+    assert_eq!(parts_before_each_request, [1, 2, 3, PARTS_PER_FETCH, 2 * PARTS_PER_FETCH]);
 }
 
 #[test]
@@ -112,13 +114,22 @@ fn a_page_stops_at_the_end_of_the_log() {
 
 #[test]
 fn a_learner_that_is_far_behind_gets_a_snapshot() {
-    for size in [0, 1, PART - 1, PART, PART + 1, PART * PARTS, PART * PARTS + 1, 3 * PART * PARTS] {
+    for size in [
+        0,
+        1,
+        MAX_PART_BYTES - 1,
+        MAX_PART_BYTES,
+        MAX_PART_BYTES + 1,
+        MAX_PART_BYTES * PARTS_PER_FETCH,
+        MAX_PART_BYTES * PARTS_PER_FETCH + 1,
+        3 * MAX_PART_BYTES * PARTS_PER_FETCH,
+    ] {
         let state = Bytes::from(vec![7; size]);
         let mut receiver = new_learner();
         let mut sender = learner_with_snapshot(9, 5, state.clone());
         assert_eq!(sender.first(), Slot(5), "no slot is kept for other nodes");
 
-        let part_count = size.div_ceil(PART).max(1);
+        let part_count = size.div_ceil(MAX_PART_BYTES).max(1);
         assert_eq!(
             catch_up(&mut receiver, &mut sender, |_| false),
             part_count + 4,
@@ -133,15 +144,15 @@ fn a_learner_that_is_far_behind_gets_a_snapshot() {
 /// With equal snapshots, a transfer resumes wherever it was interrupted, and only the missing parts are sent.
 #[test]
 fn an_interrupted_transfer_resumes() {
-    let part_count = 2 * PARTS + 3;
-    let state = Bytes::from(vec![7; PART * (2 * PARTS + 3)]);
+    let part_count = 2 * PARTS_PER_FETCH + 3;
+    let state = Bytes::from(vec![7; MAX_PART_BYTES * (2 * PARTS_PER_FETCH + 3)]);
 
     for first_lost in 1..=part_count {
         let mut receiver = new_learner();
         let mut sender = learner_with_snapshot(5, 5, state.clone());
         catch_up(&mut receiver, &mut sender, |reply| reply >= first_lost);
         let received_bytes = receiver.log.partial_snapshot().map_or(0, |(_, bytes)| bytes);
-        assert_eq!(received_bytes, (PART * (first_lost - 1)) as u64);
+        assert_eq!(received_bytes, (MAX_PART_BYTES * (first_lost - 1)) as u64);
 
         // The node restarts from a checkpoint before the transfer resumes.
         let mut restarted = restore(receiver.checkpoint()).with_equal_snapshots(true);
@@ -153,12 +164,12 @@ fn an_interrupted_transfer_resumes() {
 
 /// A learner whose three-part snapshot is filled with this byte. Other nodes' snapshots may contain different bytes.
 fn sender_with_bytes(byte: u8) -> Learner<u64> {
-    learner_with_snapshot(5, 5, Bytes::from(vec![byte; 3 * PART])).with_equal_snapshots(false)
+    learner_with_snapshot(5, 5, Bytes::from(vec![byte; 3 * MAX_PART_BYTES])).with_equal_snapshots(false)
 }
 
 /// Whether `learner` has installed the snapshot of `sender_with_bytes(byte)`.
 fn has_installed(learner: &Learner<u64>, byte: u8) -> bool {
-    redelivered_outputs(learner) == [Output::Installed { upto: Slot(5), state: vec![byte; 3 * PART].into() }]
+    redelivered_outputs(learner) == [Output::Installed { upto: Slot(5), state: vec![byte; 3 * MAX_PART_BYTES].into() }]
 }
 
 /// The sender restarts and recreates its snapshot with different bytes. Any of its first replies may be lost.
@@ -180,7 +191,7 @@ fn a_sender_replies_with_an_empty_part_if_it_did_not_start_the_transfer() {
     let resume = Message::Fetch { from: Slot(0), partial: Some((Slot(5), 100)) };
     let out = receive(&mut sender_with_bytes(1), LEARNER_ID, resume);
 
-    let message = Message::Snapshot(snapshot_part(Slot(5), 3 * PART as u64, 0, b""));
+    let message = Message::Snapshot(snapshot_part(Slot(5), 3 * MAX_PART_BYTES as u64, 0, b""));
     assert_eq!(out.sends, [Outgoing { to: NodeSet::only(LEARNER_ID), message }]);
 }
 
@@ -189,8 +200,8 @@ fn a_sender_replies_with_an_empty_part_if_it_did_not_start_the_transfer() {
 /// that search.
 #[test]
 fn the_first_part_of_a_large_snapshot_is_neither_empty_nor_full() {
-    for (suffix, length) in [(31_917, 1), (9_466, PART - 1)] {
-        let mut state = vec![0; PART];
+    for (suffix, length) in [(31_917, 1), (9_466, MAX_PART_BYTES - 1)] {
+        let mut state = vec![0; MAX_PART_BYTES];
         state.extend(u64::to_le_bytes(suffix));
         let mut sender = learner_with_snapshot(5, 5, state.into()).with_equal_snapshots(false);
         let mut receiver = new_learner();
@@ -203,7 +214,7 @@ fn the_first_part_of_a_large_snapshot_is_neither_empty_nor_full() {
 /// A short first part makes up a whole reply only if the snapshot is too large for a single part.
 #[test]
 fn a_short_first_part_prompts_a_request_only_for_a_large_snapshot() {
-    for (total, request_count) in [(PART, 0), (PART + 1, 1)] {
+    for (total, request_count) in [(MAX_PART_BYTES, 0), (MAX_PART_BYTES + 1, 1)] {
         let first_part = Message::Snapshot(snapshot_part(Slot(5), total as u64, 0, b"a"));
         assert_eq!(receive(&mut new_learner(), LEADER, first_part).sends.len(), request_count, "{total} bytes");
     }
@@ -253,7 +264,8 @@ fn a_receiver_retries_its_sender_three_times_before_switching() {
 /// A learner that has received the first two parts of a snapshot from the leader.
 fn learner_in_mid_transfer() -> Learner<u64> {
     let mut receiver = new_learner();
-    let mut sender = learner_with_snapshot(5, 5, Bytes::from(vec![1; 3 * PARTS * PART])).with_equal_snapshots(false);
+    let mut sender = learner_with_snapshot(5, 5, Bytes::from(vec![1; 3 * PARTS_PER_FETCH * MAX_PART_BYTES]))
+        .with_equal_snapshots(false);
     catch_up(&mut receiver, &mut sender, |reply| reply > 2);
     receiver
 }
@@ -261,7 +273,7 @@ fn learner_in_mid_transfer() -> Learner<u64> {
 #[test]
 fn a_late_or_invalid_reply_from_another_node_does_not_end_a_transfer() {
     let learn = Message::Learn { slot: Slot(0), value: command(0) };
-    let empty = snapshot_part(Slot(5), 3 * PART as u64, 0, b"");
+    let empty = snapshot_part(Slot(5), 3 * MAX_PART_BYTES as u64, 0, b"");
     let too_long = snapshot_part(Slot(5), 1, 0, b"xx");
 
     for message in [learn, Message::Snapshot(empty), Message::Snapshot(too_long)] {
@@ -345,21 +357,22 @@ fn a_restarted_receiver_starts_the_transfer_over() {
 /// rest of the original is no longer available.
 #[test]
 fn a_transfer_restarts_if_the_sender_has_a_different_snapshot() {
-    let state = |upto: u64| Bytes::from(vec![upto as u8; 3 * PART]);
+    let state = |upto: u64| Bytes::from(vec![upto as u8; 3 * MAX_PART_BYTES]);
     for (first_upto, second_upto) in [(5, 8), (8, 5)] {
         let [mut first_sender, mut second_sender] =
             [first_upto, second_upto].map(|upto| learner_with_snapshot(9, upto, state(upto)));
         let mut receiver = new_learner();
 
         catch_up(&mut receiver, &mut first_sender, |reply| reply > 2);
-        assert_eq!(receiver.log.partial_snapshot(), Some((Slot(first_upto), 2 * PART as u64)));
+        assert_eq!(receiver.log.partial_snapshot(), Some((Slot(first_upto), 2 * MAX_PART_BYTES as u64)));
 
         catch_up(&mut receiver, &mut second_sender, |reply| reply > 1);
-        assert_eq!(receiver.log.partial_snapshot(), Some((Slot(second_upto), PART as u64)));
+        assert_eq!(receiver.log.partial_snapshot(), Some((Slot(second_upto), MAX_PART_BYTES as u64)));
 
-        let late_part = SnapshotPart::cut(Slot(first_upto), &state(first_upto), 2 * PART as u64, PART)
-            .next()
-            .expect("a third part");
+        let late_part =
+            SnapshotPart::split(Slot(first_upto), &state(first_upto), 2 * MAX_PART_BYTES as u64, MAX_PART_BYTES)
+                .next()
+                .expect("a third part");
         assert!(
             receive(&mut receiver, LEADER, Message::Snapshot(late_part)).records.is_empty(),
             "a part of the first one"
@@ -455,7 +468,7 @@ fn a_request_stops_only_at_a_later_value_that_is_known_to_be_chosen() {
     for (proposed_slot, partial) in [(0, None), (4, Some((Slot(4), 0))), (5, None)] {
         let mut learner = new_learner();
         receive(&mut learner, LEADER, heartbeat(BALLOTS[0], Slot(5)));
-        learner.proposal(Slot(proposed_slot), BALLOTS[0], command(proposed_slot), false);
+        learner.on_proposal(Slot(proposed_slot), BALLOTS[0], command(proposed_slot), false);
 
         let mut out = Effects::new();
         learner.fetch(NodeSet::only(LEADER), &mut out);
@@ -505,7 +518,7 @@ fn slots_being_fetched_are_kept_until_all_nodes_have_them() {
     receive(&mut learner, LEARNER_ID, Message::Fetch { from: Slot(3), partial: None });
     assert_eq!(compact(&mut learner, 20), Slot(3));
 
-    learner.learned_by_all(Slot(20));
+    learner.note_learned_by_all(Slot(20));
     assert_eq!(learner.first(), Slot(20));
 }
 
@@ -513,7 +526,7 @@ fn slots_being_fetched_are_kept_until_all_nodes_have_them() {
 fn a_learner_does_not_offer_slots_that_it_has_only_in_a_snapshot() {
     let mut learner = Learner::<u64>::new(quorums(), 100);
     receive(&mut learner, LEADER, Message::Snapshot(snapshot_part(Slot(4), 0, 0, b"")));
-    learner.learned_by_all(Slot(1));
+    learner.note_learned_by_all(Slot(1));
     assert_eq!(learner.first(), Slot(4));
 }
 

@@ -38,7 +38,10 @@ fn the_hash_depends_on_the_sender_of_an_incoming_snapshot() {
 fn the_hash_depends_on_the_receiver_of_an_outgoing_snapshot() {
     let hash_with_receiver = |receiver| {
         let mut learner = learner_with_slots(5);
-        step(&mut learner, Event::Request(Request::Compact { upto: Slot(5), state: vec![7; PART + 1].into() }));
+        step(
+            &mut learner,
+            Event::Request(Request::Compact { upto: Slot(5), state: vec![7; MAX_PART_BYTES + 1].into() }),
+        );
         receive(&mut learner, receiver, Message::Fetch { from: Slot(0), partial: None });
         hash(&learner)
     };

@@ -1,7 +1,8 @@
 //! Tests how much a learner that detects loss requests at a time, when it retries, and which nodes it asks.
 //!
-//! A *page* is the reply to one `Fetch`: up to `PAGE` values, or up to `PARTS` parts of a snapshot. The learner's
-//! *source* is the node from which it is fetching. A value or part is *overtaken* if a later one arrives before it.
+//! A *page* is the reply to one `Fetch`: up to `SLOTS_PER_FETCH` values, or up to `PARTS_PER_FETCH` parts of a
+//! snapshot. The learner's *source* is the node from which it is fetching. A value or part is *overtaken* if a later
+//! one arrives before it.
 
 use core::ops::Range;
 
@@ -54,7 +55,7 @@ struct Snapshot {
 
 impl Snapshot {
     fn offset(&self, number: usize) -> u64 {
-        (self.opening_length + number * PART) as u64
+        (self.opening_length + number * MAX_PART_BYTES) as u64
     }
 
     fn message(&self, offset: u64, length: usize) -> Message<u64> {
@@ -68,7 +69,7 @@ impl Snapshot {
 
     /// Delivers these full-size parts, and returns the learner's requests.
     fn deliver(&self, learner: &mut Learner<u64>, numbers: impl IntoIterator<Item = usize>) -> Sent {
-        let messages = numbers.into_iter().map(|number| self.message(self.offset(number), PART));
+        let messages = numbers.into_iter().map(|number| self.message(self.offset(number), MAX_PART_BYTES));
         messages.flat_map(|message| receive(learner, LEADER, message).sends).collect()
     }
 
@@ -81,29 +82,32 @@ impl Snapshot {
 
 #[test]
 fn a_learner_requests_more_values_whenever_a_quarter_of_a_page_has_arrived() {
-    let quarter = PAGE / 4;
-    let mut learner = learner_fetching(10 * PAGE);
+    let quarter = SLOTS_PER_FETCH / 4;
+    let mut learner = learner_fetching(10 * SLOTS_PER_FETCH);
 
     for start in [0, quarter, 2 * quarter] {
         let end = start + quarter;
         assert_eq!(deliver_values(&mut learner, start..end - 1), []);
-        assert_eq!(deliver_values(&mut learner, [end - 1]), [slot_request(LEADER, PAGE + start..PAGE + end)]);
+        assert_eq!(
+            deliver_values(&mut learner, [end - 1]),
+            [slot_request(LEADER, SLOTS_PER_FETCH + start..SLOTS_PER_FETCH + end)]
+        );
     }
 }
 
 #[test]
 fn a_learner_requests_no_further_values_while_more_than_three_pages_are_outstanding() {
-    let mut learner = learner_fetching(10 * PAGE);
+    let mut learner = learner_fetching(10 * SLOTS_PER_FETCH);
 
     // Only the last value of each page arrives. It overtakes the others, which no longer count as in flight.
-    for end in [PAGE, 2 * PAGE, 3 * PAGE] {
-        assert_eq!(deliver_values(&mut learner, [end - 1]), [slot_request(LEADER, end..end + PAGE)]);
+    for end in [SLOTS_PER_FETCH, 2 * SLOTS_PER_FETCH, 3 * SLOTS_PER_FETCH] {
+        assert_eq!(deliver_values(&mut learner, [end - 1]), [slot_request(LEADER, end..end + SLOTS_PER_FETCH)]);
     }
-    assert_eq!(deliver_values(&mut learner, [4 * PAGE - 1]), []);
+    assert_eq!(deliver_values(&mut learner, [4 * SLOTS_PER_FETCH - 1]), []);
 
     // Four values have arrived so far, so it takes another `PAGE - 4` to get down to three pages.
-    assert_eq!(deliver_values(&mut learner, 1..PAGE - 4), []);
-    assert_eq!(deliver_values(&mut learner, [0]), [slot_request(LEADER, 4 * PAGE..5 * PAGE)]);
+    assert_eq!(deliver_values(&mut learner, 1..SLOTS_PER_FETCH - 4), []);
+    assert_eq!(deliver_values(&mut learner, [0]), [slot_request(LEADER, 4 * SLOTS_PER_FETCH..5 * SLOTS_PER_FETCH)]);
 }
 
 #[test]
@@ -142,10 +146,10 @@ fn a_learner_keeps_its_backoff_as_long_as_values_are_missing() {
 /// Such a value shows that the link isn't silent, but it doesn't overtake the requested ones.
 #[test]
 fn a_value_that_was_not_requested_postpones_retries() {
-    let mut learner = learner_fetching(10 * PAGE);
+    let mut learner = learner_fetching(10 * SLOTS_PER_FETCH);
 
     for _ in 0..3 {
-        assert_eq!(deliver_values(&mut learner, [2 * PAGE]), []);
+        assert_eq!(deliver_values(&mut learner, [2 * SLOTS_PER_FETCH]), []);
         assert_eq!(tick(&mut learner, LEADER), []);
     }
 }
@@ -161,11 +165,14 @@ fn a_learner_switches_to_another_node_once_its_source_is_silent() {
 
 #[test]
 fn a_snapshot_that_covers_only_learned_slots_does_not_change_the_source() {
-    let mut learner = learner_fetching(10 * PAGE);
+    let mut learner = learner_fetching(10 * SLOTS_PER_FETCH);
     deliver_values(&mut learner, 0..3);
 
     receive(&mut learner, OTHER_NODE, Message::Snapshot(snapshot_part(Slot(3), 3, 0, b"old")));
-    assert_eq!(deliver_values(&mut learner, 3..PAGE / 4), [slot_request(LEADER, PAGE..PAGE + PAGE / 4)]);
+    assert_eq!(
+        deliver_values(&mut learner, 3..SLOTS_PER_FETCH / 4),
+        [slot_request(LEADER, SLOTS_PER_FETCH..SLOTS_PER_FETCH + SLOTS_PER_FETCH / 4)]
+    );
 }
 
 #[test]
@@ -179,52 +186,56 @@ fn a_learner_stops_fetching_once_it_has_caught_up() {
 
 #[test]
 fn a_learner_keeps_up_to_four_pages_of_parts_in_flight() {
-    let snapshot = Snapshot { opening_length: 100, full_parts: 5 * PARTS };
+    let snapshot = Snapshot { opening_length: 100, full_parts: 5 * PARTS_PER_FETCH };
     let mut learner = learner_fetching(SNAPSHOT_END.0);
-    assert_eq!(snapshot.open(&mut learner), [0, 1, 2, 3].map(|page| snapshot.request(page * PARTS)));
+    assert_eq!(snapshot.open(&mut learner), [0, 1, 2, 3].map(|page| snapshot.request(page * PARTS_PER_FETCH)));
 
-    assert_eq!(snapshot.deliver(&mut learner, 0..PARTS - 1), []);
-    assert_eq!(snapshot.deliver(&mut learner, [PARTS - 1]), [snapshot.request(4 * PARTS)]);
+    assert_eq!(snapshot.deliver(&mut learner, 0..PARTS_PER_FETCH - 1), []);
+    assert_eq!(snapshot.deliver(&mut learner, [PARTS_PER_FETCH - 1]), [snapshot.request(4 * PARTS_PER_FETCH)]);
 
-    assert_eq!(snapshot.deliver(&mut learner, PARTS..5 * PARTS), [], "the snapshot has only five pages");
+    assert_eq!(
+        snapshot.deliver(&mut learner, PARTS_PER_FETCH..5 * PARTS_PER_FETCH),
+        [],
+        "the snapshot has only five pages"
+    );
     assert_eq!(learner.learned(), SNAPSHOT_END);
 }
 
 /// With equal snapshots, the reply to the request for values is a whole page of parts.
 #[test]
 fn a_learner_does_not_request_the_rest_of_the_first_page() {
-    let snapshot = Snapshot { opening_length: 0, full_parts: 2 * PARTS };
+    let snapshot = Snapshot { opening_length: 0, full_parts: 2 * PARTS_PER_FETCH };
     let mut learner = learner_fetching(SNAPSHOT_END.0).with_equal_snapshots(true);
-    assert_eq!(snapshot.deliver(&mut learner, [0]), [snapshot.request(PARTS)]);
+    assert_eq!(snapshot.deliver(&mut learner, [0]), [snapshot.request(PARTS_PER_FETCH)]);
 
-    assert_eq!(snapshot.deliver(&mut learner, 1..2 * PARTS), []);
+    assert_eq!(snapshot.deliver(&mut learner, 1..2 * PARTS_PER_FETCH), []);
     assert_eq!(learner.learned(), SNAPSHOT_END);
 }
 
 #[test]
 fn a_learner_requests_no_further_parts_while_sixteen_pages_wait_behind_a_gap() {
-    let limit = 16 * PARTS;
-    let snapshot = Snapshot { opening_length: 100, full_parts: 20 * PARTS };
+    let limit = 16 * PARTS_PER_FETCH;
+    let snapshot = Snapshot { opening_length: 100, full_parts: 20 * PARTS_PER_FETCH };
     let mut learner = learner_fetching(SNAPSHOT_END.0);
     snapshot.open(&mut learner);
 
     // Part 0 is delayed, so all the others have to wait for it.
-    assert_eq!(snapshot.deliver(&mut learner, 1..limit).last(), Some(&snapshot.request(18 * PARTS)));
+    assert_eq!(snapshot.deliver(&mut learner, 1..limit).last(), Some(&snapshot.request(18 * PARTS_PER_FETCH)));
     assert_eq!(snapshot.deliver(&mut learner, [limit]), []);
 
-    assert_eq!(snapshot.deliver(&mut learner, [0]), [snapshot.request(19 * PARTS)]);
+    assert_eq!(snapshot.deliver(&mut learner, [0]), [snapshot.request(19 * PARTS_PER_FETCH)]);
 }
 
 #[test]
 fn one_request_retries_all_the_overtaken_parts_in_a_page() {
-    let snapshot = Snapshot { opening_length: 100, full_parts: 2 * PARTS };
+    let snapshot = Snapshot { opening_length: 100, full_parts: 2 * PARTS_PER_FETCH };
     let mut learner = learner_fetching(SNAPSHOT_END.0);
     snapshot.open(&mut learner);
 
     snapshot.deliver(&mut learner, [0, 2, 4]);
     assert_eq!(tick(&mut learner, LEADER), [], "the network may only have reordered the parts");
 
-    snapshot.deliver(&mut learner, 5..2 * PARTS);
+    snapshot.deliver(&mut learner, 5..2 * PARTS_PER_FETCH);
     assert_eq!(tick(&mut learner, LEADER), [snapshot.request(1)]);
 
     snapshot.deliver(&mut learner, [1, 3]);

@@ -1,5 +1,5 @@
 //! Tests for learners that detect lost values and request them selectively. `s0` means slot 0, and a snapshot travels
-//! in parts of up to `PART` bytes.
+//! in parts of up to `MAX_PART_BYTES` bytes.
 
 use super::*;
 
@@ -85,10 +85,14 @@ fn replies(sender: &mut Learner<u64>, out: Effects<u64>) -> Vec<Message<u64>> {
 /// Both snapshots start with a part of the same length, which the hash in `transfers.rs` normally prevents.
 #[test]
 fn early_parts_from_different_senders_are_not_mixed() {
-    let total = 1 + 2 * PART as u64;
+    let total = 1 + 2 * MAX_PART_BYTES as u64;
     let snapshot_messages = |byte| {
-        let full_part = |offset| Message::Snapshot(snapshot_part(Slot(5), total, offset, &[byte; PART]));
-        [Message::Snapshot(snapshot_part(Slot(5), total, 0, &[byte])), full_part(1), full_part(1 + PART as u64)]
+        let full_part = |offset| Message::Snapshot(snapshot_part(Slot(5), total, offset, &[byte; MAX_PART_BYTES]));
+        [
+            Message::Snapshot(snapshot_part(Slot(5), total, 0, &[byte])),
+            full_part(1),
+            full_part(1 + MAX_PART_BYTES as u64),
+        ]
     };
 
     let mut learner = loss_detecting_learner();
@@ -108,11 +112,11 @@ fn early_parts_from_different_senders_are_not_mixed() {
 /// A duplicate of the first part makes the learner discard the others, so it must request them again.
 #[test]
 fn a_transfer_that_restarts_requests_all_parts_again() {
-    let total = 1 + 100 * PART as u64;
+    let total = 1 + 100 * MAX_PART_BYTES as u64;
     let first_part = Message::Snapshot(snapshot_part(Slot(5), total, 0, &[7]));
     let mut learner = loss_detecting_learner();
     receive(&mut learner, LEADER, first_part.clone());
-    receive(&mut learner, LEADER, Message::Snapshot(snapshot_part(Slot(5), total, 1, &[7; PART])));
+    receive(&mut learner, LEADER, Message::Snapshot(snapshot_part(Slot(5), total, 1, &[7; MAX_PART_BYTES])));
 
     let out = receive(&mut learner, LEADER, first_part);
     assert_eq!(out.sends[0].message, Message::Fetch { from: Slot(0), partial: Some((Slot(5), 1)) });
@@ -121,7 +125,7 @@ fn a_transfer_that_restarts_requests_all_parts_again() {
 #[test]
 fn parts_that_arrive_in_reverse_order_are_recorded_in_order() {
     // 251 is prime, so no two parts have the same bytes.
-    let state = Bytes::from((0..5 * PART).map(|index| (index % 251) as u8).collect::<Vec<_>>());
+    let state = Bytes::from((0..5 * MAX_PART_BYTES).map(|index| (index % 251) as u8).collect::<Vec<_>>());
     let mut sender = learner_with_slots(5);
     step(&mut sender, Event::Request(Request::Compact { upto: Slot(5), state: state.clone() }));
 

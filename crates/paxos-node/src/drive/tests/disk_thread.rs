@@ -9,7 +9,7 @@ use std::{
     thread,
 };
 
-use paxos_process::Syncs;
+use paxos_process::SyncPolicy;
 
 use super::*;
 use crate::clients::Input;
@@ -18,8 +18,8 @@ use crate::clients::Input;
 const START_SYNC: &[Instruction] = &[Instruction::Record(1), Instruction::Vote(NodeSet::only(THIS_NODE), 1)];
 /// Allows the running sync to finish.
 const FINISH_SYNC: Instruction = Instruction::Send(PEER, 8);
-/// A record whose size is half of [`Syncs::MANY`], the amount of unsynced data at which a disk counts as falling
-/// behind.
+/// A record whose size is half of [`SyncPolicy::MAX_UNSYNCED_BYTES`], the amount of unsynced data at which a disk
+/// counts as falling behind.
 const LARGE_RECORD: u8 = 50;
 /// A record that makes the observer request a newer log format.
 const NEW_FORMAT_RECORD: u8 = 60;
@@ -48,11 +48,11 @@ impl MockIo {
         self.call_recorded.notify_all();
     }
 
-    /// Blocks until `call` has been recorded, or for at most twice [`Syncs::LONG`], the duration at which a disk counts
-    /// as falling behind.
+    /// Blocks until `call` has been recorded, or for at most twice [`SyncPolicy::SLOW_SYNC`], the duration at which a
+    /// disk counts as falling behind.
     fn wait_for(&self, call: &str) {
         let is_missing = |calls: &mut Vec<String>| calls.iter().all(|recorded| recorded != call);
-        drop(self.call_recorded.wait_timeout_while(self.calls.lock().unwrap(), 2 * Syncs::LONG, is_missing));
+        drop(self.call_recorded.wait_timeout_while(self.calls.lock().unwrap(), 2 * SyncPolicy::SLOW_SYNC, is_missing));
     }
 
     /// Runs the event loop until it has handled `requests`, and returns its result and the recorded calls. The run is
@@ -92,7 +92,7 @@ impl MockIo {
                 )
             });
 
-            (start.elapsed() < Syncs::LONG).then(|| (result, mock.calls.lock().unwrap().clone()))
+            (start.elapsed() < SyncPolicy::SLOW_SYNC).then(|| (result, mock.calls.lock().unwrap().clone()))
         };
 
         (0..10).find_map(attempt).expect("the process waits for its disk")
@@ -108,7 +108,7 @@ impl Disk<u8> for &MockIo {
     }
 
     fn bytes_of(record: &u8) -> u64 {
-        if *record == LARGE_RECORD { Syncs::MANY / 2 } else { 1 }
+        if *record == LARGE_RECORD { SyncPolicy::MAX_UNSYNCED_BYTES / 2 } else { 1 }
     }
 
     fn sync(&mut self) -> Result<(), &'static str> {
@@ -148,7 +148,7 @@ impl Disk<u8> for &MockIo {
 
     /// Like a real disk, this one requests a snapshot only once. The request is lost unless the loop checks for it
     /// right after the chunk.
-    fn wants_snapshot(&mut self) -> bool {
+    fn take_snapshot_request(&mut self) -> bool {
         self.is_full && self.calls.lock().unwrap().last().is_some_and(|call| call == "piece")
     }
 

@@ -6,7 +6,7 @@ use crate::leases::Quarantine;
 
 /// An observer that stops the process as soon as it receives a message.
 struct StopOnMessage {
-    postbox: Postbox<ScriptedProcess, Matching<ScriptedProcess>>,
+    postbox: MailboxSender<ScriptedProcess, Matching<ScriptedProcess>>,
 }
 
 impl Observer<ScriptedProcess> for StopOnMessage {

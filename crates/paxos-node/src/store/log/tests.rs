@@ -1,6 +1,7 @@
 //! Tests for opening a log, as its owner or as another node, and for replacing it with a checkpoint.
 //!
-//! A log is *long* when it is due for compaction. `Store::long_past` sets the length at which that happens.
+//! A log is *long* when it is due for compaction. `Store::with_checkpoint_threshold` sets the length at which that
+//! happens.
 
 use paxos_process::NodeId;
 use paxos_wal::WalError;
@@ -128,7 +129,7 @@ fn a_chunked_checkpoint_keeps_concurrently_appended_records() {
 fn a_log_that_cannot_be_replaced_can_still_be_used() {
     let directory = directory_with_empty_log();
     let (store, _) = open_store(&directory);
-    let mut store = store.long_past(1);
+    let mut store = store.with_checkpoint_threshold(1);
     store.append(&"a".into()).unwrap();
     store.sync().unwrap();
     assert!(store.is_long());
@@ -185,7 +186,7 @@ fn a_log_is_replaced_without_growing_when_the_state_has_shrunk() {
         }
 
         // The log is now below the threshold, but is replaced again because the state has shrunk.
-        store = store.long_past(16 * DEFAULT_THRESHOLD_BYTES);
+        store = store.with_checkpoint_threshold(16 * DEFAULT_THRESHOLD_BYTES);
         let shrinks_again = false;
         replace_log(&mut store, 3, shrinks_again);
         assert!(store.len_bytes() < 2 * DEFAULT_THRESHOLD_BYTES && !store.is_long());
@@ -208,7 +209,11 @@ fn a_log_is_long_once_it_exceeds_the_threshold_and_twice_its_compacted_length() 
     assert_eq!(append_until_long(&mut store), 5, "a checkpoint would remove more than half of it");
 
     store.checkpoint(Vec::new()).unwrap();
-    assert_eq!(append_until_long(&mut store.long_past(2 * DEFAULT_THRESHOLD_BYTES)), 8, "the limit can be set");
+    assert_eq!(
+        append_until_long(&mut store.with_checkpoint_threshold(2 * DEFAULT_THRESHOLD_BYTES)),
+        8,
+        "the limit can be set"
+    );
 }
 
 /// After a restart, a Raft node doesn't know which entries are chosen, so its first checkpoint would contain all of
@@ -298,7 +303,7 @@ fn logs_from_older_versions_or_other_programs_are_rejected_and_left_unchanged() 
     let mut bytes = Vec::new();
     encode(&Entry::<_, String>::Identity((NodeId(1), "test", "{n1,n2} 2 of 2")), &mut bytes).unwrap();
     let error = open_error(&bytes);
-    assert!(matches!(error, StoreError::Nameless { .. }), "{error}");
+    assert!(matches!(error, StoreError::MissingProtocol { .. }), "{error}");
     assert!(error.to_string().contains("was written by an older version"), "{error}");
 
     let error = open_error(b"hello").to_string();

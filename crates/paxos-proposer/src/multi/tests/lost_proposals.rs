@@ -96,14 +96,14 @@ fn proposal_with_all_votes_is_not_retransmitted() {
 #[test]
 fn stalled_thrifty_leader_retransmits_every_proposal() {
     let mut proposer = new_leader(WINDOW);
-    proposer.spare(ALL_NODES.difference(QUORUM));
+    proposer.skip_acceptors(ALL_NODES.difference(QUORUM));
     for _ in 0..3 {
         propose(&mut proposer);
     }
 
     assert_eq!(tick(&mut proposer, &[NO_VOTES; 3]), []);
-    assert_eq!(proposer.selected(), Some(QUORUM));
+    assert_eq!(proposer.thrifty_recipients(), Some(QUORUM));
 
     assert_eq!(tick(&mut proposer, &[NO_VOTES; 3]), [(0, ALL_NODES), (1, ALL_NODES), (2, ALL_NODES)]);
-    assert_eq!(proposer.selected(), None);
+    assert_eq!(proposer.thrifty_recipients(), None);
 }

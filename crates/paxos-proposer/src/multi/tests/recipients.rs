@@ -54,7 +54,7 @@ fn batch_fills_the_window_and_the_remaining_commands_are_rejected() {
 #[test]
 fn stalled_thrifty_leader_sends_all_proposals_to_all_acceptors() {
     let mut proposer = new_leader(WINDOW);
-    proposer.spare(NODE_3);
+    proposer.skip_acceptors(NODE_3);
     for _ in 0..MAX_RETRANSMITTED_SLOTS {
         assert_eq!(propose(&mut proposer).sends[0].to, NodeSet::first(2));
     }
@@ -62,7 +62,7 @@ fn stalled_thrifty_leader_sends_all_proposals_to_all_acceptors() {
 
     propose(&mut proposer);
     assert_eq!(retransmission_recipients(&mut proposer), [NodeSet::first(3); MAX_RETRANSMITTED_SLOTS + 1]);
-    assert_eq!(proposer.selected(), None);
+    assert_eq!(proposer.thrifty_recipients(), None);
 }
 
 #[test]
@@ -100,7 +100,7 @@ fn membership_change_needs_both_quorums_and_fills_the_old_slots() {
     assert!(!proposer.has_room(), "s2 has other voters");
 
     // Completing the change ends the sparing.
-    proposer.spare(NODE_3);
+    proposer.skip_acceptors(NODE_3);
     proposer.set_voters(next_voters(), None, NodeSet::first(5));
     assert_eq!(propose(&mut proposer).sends[0].to, NodeSet::first(5), "the new voters may need n3");
 }

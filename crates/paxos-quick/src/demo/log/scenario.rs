@@ -339,7 +339,7 @@ impl Scenario {
                 return Ok(Some(value));
             }
             let now = Instant::now();
-            if timer.has_expired(progress(), now) {
+            if timer.check_expiry(progress(), now) {
                 return Ok(None);
             }
 
@@ -348,7 +348,7 @@ impl Scenario {
                 Some(Event::Ready { node, .. }) => drop(self.ready_nodes.insert(node)),
                 Some(Event::Ended { node, status }) => {
                     let cluster = &self.supervisor.cluster;
-                    return Err(unexpected_exit(node, status, cluster.cause(node), &cluster.last_words(node)));
+                    return Err(unexpected_exit(node, status, cluster.cause(node), &cluster.last_log_message(node)));
                 }
                 Some(Event::Interrupted) => return Err(Interrupted.into()),
             }
@@ -372,7 +372,7 @@ impl StallTimer {
     }
 
     /// Restarts the timer if `progress` has changed, and then returns whether it has expired.
-    fn has_expired(&mut self, progress: u64, now: Instant) -> bool {
+    fn check_expiry(&mut self, progress: u64, now: Instant) -> bool {
         if self.progress != progress {
             *self = Self::new(progress, now);
         }
@@ -416,10 +416,10 @@ mod tests {
         let start = Instant::now();
         let mut timer = StallTimer::new(0, start);
 
-        assert!(!timer.has_expired(1, start + STALL_TIMEOUT), "there is progress");
-        assert!(!timer.has_expired(1, start + 2 * STALL_TIMEOUT - POLL_INTERVAL));
-        assert!(!timer.has_expired(2, start + 2 * STALL_TIMEOUT));
-        assert!(timer.has_expired(2, start + 3 * STALL_TIMEOUT));
+        assert!(!timer.check_expiry(1, start + STALL_TIMEOUT), "there is progress");
+        assert!(!timer.check_expiry(1, start + 2 * STALL_TIMEOUT - POLL_INTERVAL));
+        assert!(!timer.check_expiry(2, start + 2 * STALL_TIMEOUT));
+        assert!(timer.check_expiry(2, start + 3 * STALL_TIMEOUT));
     }
 
     #[test]

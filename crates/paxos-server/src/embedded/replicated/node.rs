@@ -140,7 +140,7 @@ impl EmbeddedNode {
 
         // The client calls this node directly while its store is running, and reaches the other nodes over the network.
         let status_for_client = store_status.clone();
-        let client = Client::beside(nodes, &config, id, runtime.clone(), move || {
+        let client = Client::in_process(nodes, &config, id, runtime.clone(), move || {
             let status = status_for_client.borrow();
             let handle = status.handle.clone()?;
             let monitor = status.monitor.clone();

@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, convert::Infallible, sync::RwLock};
 use paxos_catalogue::{Make, Options, StoreNode, Visitor, enter};
 use paxos_kv::Command;
 use paxos_node::{Disk, Handle, Node, free_addresses};
-use paxos_process::{NodeId, NodeSet, Syncs};
+use paxos_process::{NodeId, NodeSet, SyncPolicy};
 use paxos_quorums::Quorums;
 
 use super::*;
@@ -62,7 +62,7 @@ impl Visitor<String> for TransferScenario {
         let mut monitors = BTreeMap::new();
 
         let start_node = |id: NodeId| {
-            let identity = crate::identity(self.protocol.words(), id, "three", &quorums);
+            let identity = crate::identity(self.protocol.format_id(), id, "three", &quorums);
             let (election_timeout, disk) = match id {
                 NodeId(1) => (Duration::from_millis(500), n1_disk.clone()),
                 _ => (LONG_ELECTION_TIMEOUT, HangingDisk::default()),
@@ -92,7 +92,7 @@ impl Visitor<String> for TransferScenario {
                 let _blocks_syncs = n1_disk.sync_lock.write();
                 // Any write will do, as long as it makes n1 sync.
                 let _response = n1_handle.ask(Ask::Execute(Command::Open { nonce }).into());
-                any_leads_within(other_handles, 3 * Syncs::LONG)
+                any_leads_within(other_handles, 3 * SyncPolicy::SLOW_SYNC)
             };
             assert!((0..10).any(hang_until_transfer));
         } else {
@@ -129,7 +129,7 @@ fn any_leads_within<R: StoreNode>(handles: &[Handle<R, Responder>], time_limit: 
 fn leader_transfers_leadership_before_stopping_and_when_its_disk_hangs() {
     for protocol in Protocol::ALL.into_iter().filter(|protocol| protocol.has_leader()) {
         for disk_hangs in [false, true] {
-            enter(protocol.world(), &Options::default(), TransferScenario { protocol, disk_hangs }).unwrap();
+            enter(protocol.script_name(), &Options::default(), TransferScenario { protocol, disk_hangs }).unwrap();
         }
     }
 }

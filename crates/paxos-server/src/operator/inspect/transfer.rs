@@ -76,7 +76,7 @@ pub fn transfer(config: &Config, node: NodeId, deadline: Instant) -> Result<Opti
             && verdict.map_or(inspected[&node].is_ok(), |verdict| verdict.is_ok())
         {
             let leader_ballot = inspected[&leader].as_ref().ok().and_then(|inspection| inspection.status.ballot);
-            if !election_limit.may_ask(leader_ballot) {
+            if !election_limit.try_ask(leader_ballot) {
                 let hint = "Its disk or network link may be too slow to win an election, or someone else may be \
                             transferring leadership";
                 let reason = format!("{node} did not become the leader, because {leader} was elected instead. {hint}");
@@ -191,7 +191,7 @@ pub struct Transfers(Vec<Option<Ballot>>);
 
 impl Transfers {
     /// Whether the caller may send a transfer request to the leader with this ballot. If not, the caller must give up.
-    pub fn may_ask(&mut self, ballot: Option<Ballot>) -> bool {
+    pub fn try_ask(&mut self, ballot: Option<Ballot>) -> bool {
         if !self.0.contains(&ballot) && self.0.len() < MAX_ELECTIONS {
             self.0.push(ballot);
         }
@@ -228,7 +228,7 @@ mod tests {
     #[test]
     fn a_caller_retries_a_lost_request_but_causes_at_most_two_elections() {
         let mut transfers = Transfers::default();
-        let is_allowed = [1, 1, 1, 2, 2, 3].map(|round| transfers.may_ask(Some(Ballot { round, node: NodeId(1) })));
+        let is_allowed = [1, 1, 1, 2, 2, 3].map(|round| transfers.try_ask(Some(Ballot { round, node: NodeId(1) })));
         assert_eq!(is_allowed, [true, true, true, true, true, false]);
     }
 }

@@ -89,7 +89,7 @@ impl<P: Decision<Decree>> Observer<P> for EventLogger {
     }
 
     /// Logs an output as it is delivered.
-    fn telling(&mut self, output: &Output<Decree>) {
+    fn on_output(&mut self, output: &Output<Decree>) {
         info!(target: "paxos::output", node = %self.node, "{output}");
     }
 }

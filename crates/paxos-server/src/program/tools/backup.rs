@@ -9,7 +9,7 @@ use std::{
     process::{self, ExitCode},
 };
 
-use paxos_host::readiness::roughly;
+use paxos_host::readiness::format_duration;
 use paxos_kv::State;
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Rule;
@@ -219,8 +219,10 @@ impl Save {
     fn describe_staleness(&self) -> Option<(Value, String)> {
         if let Some(directory) = &self.data {
             let age = last_write(directory)?.elapsed().ok()?;
-            let text =
-                format!("The node last wrote to its log {} ago, so the backup has no later writes.", roughly(age));
+            let text = format!(
+                "The node last wrote to its log {} ago, so the backup has no later writes.",
+                format_duration(age)
+            );
             return Some((
                 json!({ "current": false, "age_seconds": null, "last_write_seconds": age.as_secs_f64() }),
                 text,

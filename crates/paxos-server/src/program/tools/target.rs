@@ -446,7 +446,7 @@ impl Target {
 /// Explains to the user why the handshake with a node failed.
 fn describe_handshake_error(error: &ClientError) -> String {
     match error {
-        ClientError::Lost(_) | ClientError::Misunderstood(_) => format!("{error}. {WRONG_PORT_ADVICE}"),
+        ClientError::Lost(_) | ClientError::InvalidResponse(_) => format!("{error}. {WRONG_PORT_ADVICE}"),
         ClientError::TimedOut => "did not respond in time".into(),
         _ => error.to_string(),
     }

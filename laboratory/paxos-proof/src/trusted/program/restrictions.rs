@@ -61,7 +61,8 @@ fn list_contains(list: &str, name: &str) -> bool {
 
 /// The names other than known types that may be imported from outside the proof: four traits, and names used only in
 /// panic messages and unproved functions.
-const HARMLESS_IMPORTS: &str = "Process Value Hash Hasher Memory Past Slot Wait OUT_OF_ORDER PART PARTS next_parts";
+const HARMLESS_IMPORTS: &str =
+    "Process Value Hash Hasher Memory Past Slot Wait OUT_OF_ORDER MAX_PART_BYTES PARTS_PER_FETCH next_parts";
 
 /// The prelude's functions, the methods of numbers and of the known traits, and the claims' built-in functions.
 const RESERVED_NAMES: &str =
@@ -71,4 +72,4 @@ const RESERVED_NAMES: &str =
 
 const PROCESS_METHODS: &str =
     "step replay checkpoint step_all parts record_parts bulk awaited wait is_quorum is_late_reply past past_in
-    missing_past times_shrunk";
+    missing_past shrink_count";

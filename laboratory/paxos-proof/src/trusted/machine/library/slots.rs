@@ -17,7 +17,7 @@ pub(super) const RULES: &[(&str, Rule)] = &[
     ("Slots.push(_, _)", push),
     ("Slots.iter()", iter),
     ("Slots.into_iter()", iter),
-    ("Slots.from(_)", iter_from),
+    ("Slots.iter_from(_)", iter_from),
     ("Slots.first()", |machine, call| first(machine, &call.receiver_map()?.entries()?)),
     ("Slots.last()", |machine, call| last(machine, &call.receiver_map()?.entries()?)),
     ("Slots.first_mut()", |machine, call| select_mut(machine, call, first, call.receiver_map()?)),
@@ -33,7 +33,7 @@ pub(super) const RULES: &[(&str, Rule)] = &[
     ("SharedSlots.insert_all(_, _)", |machine, call| insert_list(machine, call, None)),
     ("SharedSlots.insert_part(_, _, _)", |machine, call| insert_list(machine, call, Some(&call.arguments[1]))),
     ("SharedSlots.iter()", iter),
-    ("SharedSlots.from(_)", iter_from),
+    ("SharedSlots.iter_from(_)", iter_from),
     ("SharedSlots.first()", |machine, call| first(machine, &call.receiver_map()?.keys()?)),
     ("SharedSlots.end()", end),
     ("SharedSlots.forget(_)", forget),
@@ -45,7 +45,7 @@ pub(super) const RULES: &[(&str, Rule)] = &[
     ("ItemsOfList.map(_)", |machine, call| {
         Ok(wrap_items(map_items(machine, call, &unwrap_items(&call.arguments[0])?)?))
     }),
-    ("FirstOfList.and_later()", |_, _| Ok(Value::Handle("SlotsOfList", [].into()))),
+    ("FirstOfList.onwards()", |_, _| Ok(Value::Handle("SlotsOfList", [].into()))),
     ("SlotsOfList.zip(_)", |_, call| Ok(wrap_items(unwrap_items(&call.arguments[1])?.entries()?))),
 ];
 

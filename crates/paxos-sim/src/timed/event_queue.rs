@@ -1,5 +1,5 @@
-//! The simulator's event queue, called the [`Agenda`]. Events are ordered by time, and events with the same time stay
-//! in insertion order.
+//! The simulator's event queue, called the [`EventQueue`]. Events are ordered by time, and events with the same time
+//! stay in insertion order.
 
 use std::{cmp::Ordering, collections::BinaryHeap, time::Duration};
 
@@ -13,13 +13,13 @@ pub(super) fn nanoseconds(duration: Duration) -> Time {
 
 /// A priority queue of scheduled events, each with a time in nanoseconds.
 #[derive(Debug)]
-pub struct Agenda<T> {
+pub struct EventQueue<T> {
     events: BinaryHeap<Entry<T>>,
     /// The sequence number of the most recently added event.
     last_sequence: u64,
 }
 
-impl<T> Agenda<T> {
+impl<T> EventQueue<T> {
     /// Creates an empty queue.
     #[must_use]
     pub const fn new() -> Self {
@@ -47,7 +47,7 @@ impl<T> Agenda<T> {
     }
 }
 
-impl<T> Default for Agenda<T> {
+impl<T> Default for EventQueue<T> {
     fn default() -> Self {
         Self::new()
     }

@@ -19,25 +19,25 @@ pub enum Awaited {
 /// Adapts the duration of timers that [wait for another node](crate::Process::awaited). Real nodes and the simulator
 /// follow the same two rules:
 ///
-/// - If that node's connection closes, it has probably crashed, so the timers are [shortened](Self::hurried).
-/// - If it goes silent for a while and then resumes, it is slow, so the timers are [lengthened](Self::length).
+/// - If that node's connection closes, it has probably crashed, so the timers are [shortened](Self::after_disconnect).
+/// - If it goes silent for a while and then resumes, it is slow, so the timers are [lengthened](Self::start_timer).
 ///
 /// Neither rule can break a protocol, because it is safe for such a timer to fire at any time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Silence {
+pub struct MessageGaps {
     /// The source of the last sign of life, and the time at which it arrived.
     last_sign_of_life: Option<(Awaited, Duration)>,
     /// The longest recent gap between two signs of life.
     longest_silence: Duration,
 }
 
-impl Silence {
+impl MessageGaps {
     /// The shortened duration of a timer after the awaited node has closed its connection. `base` is its normal
     /// duration.
     ///
     /// The duration is still random, so that the followers don't all start an election at the same time.
     #[must_use]
-    pub fn hurried(base: &RangeInclusive<Duration>) -> RangeInclusive<Duration> {
+    pub fn after_disconnect(base: &RangeInclusive<Duration>) -> RangeInclusive<Duration> {
         Duration::ZERO..=base.end().saturating_sub(*base.start()) / 2
     }
 
@@ -46,7 +46,7 @@ impl Silence {
     ///
     /// Like TCP's retransmission timeout (RFC 6298), the duration follows the measured delays. It uses the longest
     /// delay rather than the mean, because a busy disk causes delays that are rare but long.
-    pub fn length(
+    pub fn start_timer(
         &mut self,
         awaited: Awaited,
         now: Duration,
@@ -54,7 +54,7 @@ impl Silence {
     ) -> RangeInclusive<Duration> {
         // A timer that waits for one node is restarted at each sign of life, so this call implies one.
         if awaited != Awaited::Others {
-            self.hear(awaited, now, &base);
+            self.on_message(awaited, now, &base);
         }
 
         let (base_min, base_max) = base.into_inner();
@@ -66,7 +66,7 @@ impl Silence {
 
     /// Records a sign of life. Call this when a message from another node arrives while a timer is waiting for
     /// [`Awaited::Others`].
-    pub fn hear(&mut self, awaited: Awaited, now: Duration, base: &RangeInclusive<Duration>) {
+    pub fn on_message(&mut self, awaited: Awaited, now: Duration, base: &RangeInclusive<Duration>) {
         let Some((previous_source, previous_time)) = self.last_sign_of_life.replace((awaited, now)) else { return };
         if previous_source != awaited {
             return; // the gap between two different sources isn't a silence of either
@@ -98,11 +98,11 @@ mod tests {
     /// Returns the shortest and longest timer duration after a series of signs of life. Each item of `gaps` is the
     /// sending node and the time since the previous sign of life. All times are in milliseconds.
     fn timeout_after(gaps: impl IntoIterator<Item = (u8, u32)>) -> (u128, u128) {
-        let mut silence = Silence::default();
+        let mut silence = MessageGaps::default();
         let mut now = Duration::ZERO;
         let timeouts = [(1, 0)].into_iter().chain(gaps).map(|(node, gap_ms)| {
             now += gap_ms * MS;
-            silence.length(Awaited::Node(NodeId(node)), now, 200 * MS..=400 * MS)
+            silence.start_timer(Awaited::Node(NodeId(node)), now, 200 * MS..=400 * MS)
         });
         let last_timeout = timeouts.last().unwrap();
         (last_timeout.start().as_millis(), last_timeout.end().as_millis())
@@ -120,19 +120,19 @@ mod tests {
 
     #[test]
     fn a_leader_measures_the_gaps_between_messages_not_between_timers() {
-        let mut silence = Silence::default();
+        let mut silence = MessageGaps::default();
         let base = 200 * MS..=400 * MS;
 
-        silence.hear(Awaited::Others, Duration::ZERO, &base);
-        assert_eq!(silence.length(Awaited::Others, 100 * MS, base.clone()), base);
+        silence.on_message(Awaited::Others, Duration::ZERO, &base);
+        assert_eq!(silence.start_timer(Awaited::Others, 100 * MS, base.clone()), base);
 
-        silence.hear(Awaited::Others, 150 * MS, &base);
-        assert_eq!(silence.length(Awaited::Others, 500 * MS, base), 450 * MS..=650 * MS);
+        silence.on_message(Awaited::Others, 150 * MS, &base);
+        assert_eq!(silence.start_timer(Awaited::Others, 500 * MS, base), 450 * MS..=650 * MS);
     }
 
     #[test]
     fn a_closed_connection_shortens_the_timer_to_a_random_delay() {
-        assert_eq!(Silence::hurried(&(200 * MS..=400 * MS)), Duration::ZERO..=100 * MS);
-        assert_eq!(Silence::hurried(&(200 * MS..=200 * MS)), Duration::ZERO..=Duration::ZERO);
+        assert_eq!(MessageGaps::after_disconnect(&(200 * MS..=400 * MS)), Duration::ZERO..=100 * MS);
+        assert_eq!(MessageGaps::after_disconnect(&(200 * MS..=200 * MS)), Duration::ZERO..=Duration::ZERO);
     }
 }

@@ -15,7 +15,7 @@ use paxos_process::NodeId;
 /// The pending leadership transfers, each waiting for its successor. The first successor to catch up takes over.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[doc(alias = "leadership transfer")]
-pub struct Handover {
+pub struct LeadershipTransfer {
     /// Whether the leader waits for its successor to catch up.
     is_enabled: bool,
     /// Whether stepping down for a successor counts as a failed transfer until that successor leads.
@@ -46,9 +46,9 @@ impl CatchUpRound {
     }
 }
 
-impl Handover {
-    /// Creates a `Handover` with no pending requests. If `is_enabled` is false, the leader doesn't wait for its
-    /// successor.
+impl LeadershipTransfer {
+    /// Creates a `LeadershipTransfer` with no pending requests. If `is_enabled` is false, the leader doesn't wait for
+    /// its successor.
     #[must_use]
     pub const fn new(is_enabled: bool) -> Self {
         Self { is_enabled, backs_off: false, rounds: BTreeMap::new(), backoffs: BTreeMap::new() }
@@ -58,12 +58,12 @@ impl Handover {
     /// ([`Tuning::backs_off`](paxos_messages::Tuning::backs_off)). If not, [`on_step_down_for`](Self::on_step_down_for)
     /// and [`on_new_leader`](Self::on_new_leader) do nothing.
     #[must_use]
-    pub const fn backing_off(mut self, backs_off: bool) -> Self {
+    pub const fn with_backoff(mut self, backs_off: bool) -> Self {
         self.backs_off = backs_off;
         self
     }
 
-    /// Whether the [`backing_off`](Self::backing_off) option is set.
+    /// Whether the [`with_backoff`](Self::with_backoff) option is set.
     #[must_use]
     pub const fn backs_off(&self) -> bool {
         self.backs_off
@@ -71,7 +71,7 @@ impl Handover {
 
     /// Whether the leader waits for its successor.
     #[must_use]
-    pub const fn is_on(&self) -> bool {
+    pub const fn is_pending(&self) -> bool {
         self.is_enabled
     }
 
@@ -90,7 +90,7 @@ impl Handover {
 
     /// Records a reply in which `from` reports having all slots below `reached`, while the leader's log ends at
     /// `log_end`. Returns whether the leader should transfer leadership to `from` now.
-    pub fn answer(&mut self, from: NodeId, reached: Slot, log_end: Slot) -> bool {
+    pub fn on_reply(&mut self, from: NodeId, reached: Slot, log_end: Slot) -> bool {
         let Some(round) = self.rounds.get_mut(&from) else { return false };
         round.reached = reached;
         if reached < round.target {

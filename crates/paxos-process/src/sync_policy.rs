@@ -6,23 +6,23 @@ use core::time::Duration;
 /// simulator follow the same three rules:
 ///
 /// 1. **A driver waits for a fast disk**, because the inputs that arrive in the meantime form the next batch. It
-///    doesn't wait for a slow disk, and waits only briefly for one that stalls. See [`patience`](Self::patience).
+///    doesn't wait for a slow disk, and waits only briefly for one that stalls. See [`timeout`](Self::timeout).
 /// 2. **With a slow disk, the driver pauses between two syncs** if some votes missed the first one. See
 ///    [`pause`](Self::pause).
 /// 3. **The amount of work during a sync is limited.** A leader transfers leadership when its disk
 ///    [falls behind](Self::is_behind), and a little later any process [must wait](Self::must_wait). This keeps a node
 ///    with a hung disk from appearing healthy for long.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Syncs {
+pub struct SyncPolicy {
     /// A moving average of recent sync durations.
     mean: Duration,
 }
 
-impl Syncs {
+impl SyncPolicy {
     /// The sync duration at which a disk counts as [behind](Self::is_behind).
-    pub const LONG: Duration = Duration::from_secs(1);
+    pub const SLOW_SYNC: Duration = Duration::from_secs(1);
     /// The size of the unsynced records, in bytes, at which a disk counts as [behind](Self::is_behind) (32 MiB).
-    pub const MANY: u64 = 32 << 20;
+    pub const MAX_UNSYNCED_BYTES: u64 = 32 << 20;
 
     /// Records the duration of a sync. A disk counts as slow after two syncs of 10 ms, or after one of 20 ms.
     pub fn synced(&mut self, duration: Duration) {
@@ -37,7 +37,7 @@ impl Syncs {
     /// `is_urgent` says whether the sync delays a decision, either because another node is waiting for a vote or
     /// because this node decides alone. A leader's sync is not urgent, because its followers sync in parallel.
     #[must_use]
-    pub fn patience(&self, is_urgent: bool) -> Option<Duration> {
+    pub fn timeout(&self, is_urgent: bool) -> Option<Duration> {
         let fast_disk_timeout = if is_urgent { STALL_THRESHOLD } else { FAST_SYNC_THRESHOLD };
         Some(if self.mean > FAST_SYNC_THRESHOLD { Duration::ZERO } else { fast_disk_timeout })
     }
@@ -58,11 +58,11 @@ impl Syncs {
     /// current sync has lasted.
     #[must_use]
     pub fn is_behind(elapsed: Duration, unsynced_bytes: u64) -> bool {
-        elapsed >= Self::LONG || unsynced_bytes >= Self::MANY
+        elapsed >= Self::SLOW_SYNC || unsynced_bytes >= Self::MAX_UNSYNCED_BYTES
     }
 
-    /// Whether the process must wait for the sync to complete, because it has reached twice [`LONG`](Self::LONG) or
-    /// twice [`MANY`](Self::MANY).
+    /// Whether the process must wait for the sync to complete, because it has reached twice
+    /// [`SLOW_SYNC`](Self::SLOW_SYNC) or twice [`MAX_UNSYNCED_BYTES`](Self::MAX_UNSYNCED_BYTES).
     #[must_use]
     pub fn must_wait(elapsed: Duration, unsynced_bytes: u64) -> bool {
         Self::is_behind(elapsed / 2, unsynced_bytes / 2)
@@ -82,13 +82,13 @@ mod tests {
 
     #[test]
     fn a_process_waits_only_for_a_fast_disk_and_only_briefly() {
-        let mut syncs = Syncs::default();
+        let mut syncs = SyncPolicy::default();
         // Records `count` syncs, and returns the urgent timeout, the non-urgent timeout and whether the disk pauses.
         let mut after_syncs = |count, duration| {
             for _ in 0..count {
                 syncs.synced(duration);
             }
-            (syncs.patience(true), syncs.patience(false), !syncs.pause().is_zero())
+            (syncs.timeout(true), syncs.timeout(false), !syncs.pause().is_zero())
         };
         let fast = (Some(20 * MS), Some(FAST_SYNC_THRESHOLD), false);
         let slow = (Some(Duration::ZERO), Some(Duration::ZERO), true);
@@ -99,11 +99,18 @@ mod tests {
 
     #[test]
     fn a_leader_can_transfer_leadership_before_it_must_wait() {
-        let behind_and_blocked = |elapsed, bytes| (Syncs::is_behind(elapsed, bytes), Syncs::must_wait(elapsed, bytes));
-        assert_eq!(behind_and_blocked(Syncs::LONG - MS, Syncs::MANY - 1), (false, false));
-        assert_eq!([behind_and_blocked(Syncs::LONG, 0), behind_and_blocked(MS, Syncs::MANY)], [(true, false); 2]);
+        let behind_and_blocked =
+            |elapsed, bytes| (SyncPolicy::is_behind(elapsed, bytes), SyncPolicy::must_wait(elapsed, bytes));
+        assert_eq!(behind_and_blocked(SyncPolicy::SLOW_SYNC - MS, SyncPolicy::MAX_UNSYNCED_BYTES - 1), (false, false));
         assert_eq!(
-            [behind_and_blocked(2 * Syncs::LONG, 0), behind_and_blocked(MS, 2 * Syncs::MANY)],
+            [behind_and_blocked(SyncPolicy::SLOW_SYNC, 0), behind_and_blocked(MS, SyncPolicy::MAX_UNSYNCED_BYTES)],
+            [(true, false); 2]
+        );
+        assert_eq!(
+            [
+                behind_and_blocked(2 * SyncPolicy::SLOW_SYNC, 0),
+                behind_and_blocked(MS, 2 * SyncPolicy::MAX_UNSYNCED_BYTES)
+            ],
             [(true, true); 2]
         );
     }

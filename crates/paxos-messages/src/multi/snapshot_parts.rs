@@ -1,4 +1,4 @@
-//! Splits a snapshot into [`SnapshotPart`]s for sending, and reassembles them on receipt in an [`Incoming`].
+//! Splits a snapshot into [`SnapshotPart`]s for sending, and reassembles them on receipt in a [`SnapshotAssembler`].
 
 use alloc::vec::Vec;
 
@@ -7,9 +7,9 @@ use paxos_process::BulkId;
 use crate::{Bytes, Slot};
 
 /// The maximum size of one part of a snapshot, in bytes (64 KiB).
-pub const PART: usize = 64 << 10;
+pub const MAX_PART_BYTES: usize = 64 << 10;
 /// The maximum number of parts returned for one `Fetch`. The receiver sends another `Fetch` to get more.
-pub const PARTS: usize = 8;
+pub const PARTS_PER_FETCH: usize = 8;
 /// The maximum size of a snapshot, 1 GiB. A snapshot that declares a larger size is rejected. A node keeps its old
 /// snapshot in memory until the new one is complete, so it needs enough memory for both.
 const MAX_SNAPSHOT_BYTES: u64 = 1 << 30;
@@ -42,7 +42,7 @@ impl SnapshotPart {
     /// # Panics
     ///
     /// Panics if `part_size` is 0.
-    pub fn cut(upto: Slot, state: &Bytes, offset: u64, part_size: usize) -> impl Iterator<Item = Self> + use<> {
+    pub fn split(upto: Slot, state: &Bytes, offset: u64, part_size: usize) -> impl Iterator<Item = Self> + use<> {
         let total = state.len() as u64;
         let first_offset = usize::try_from(offset).map_or(state.len(), |offset| offset.min(state.len()));
         let part_count = (state.len() - first_offset).div_ceil(part_size).max(1);
@@ -60,9 +60,10 @@ impl SnapshotPart {
 /// slot that is not in the snapshot, the snapshot's total size and the bytes that have arrived.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
-pub struct Incoming(Option<(Slot, u64, Vec<u8>)>);
+#[doc(hidden)]
+pub struct SnapshotAssembler(Option<(Slot, u64, Vec<u8>)>);
 
-impl Incoming {
+impl SnapshotAssembler {
     /// Creates an empty receive buffer, with no transfer in progress.
     #[must_use]
     pub const fn new() -> Self {
@@ -71,7 +72,7 @@ impl Incoming {
 
     /// Whether the snapshot `state` is small enough to send to other nodes. The limit is 1 GiB.
     #[must_use]
-    pub fn may_travel(state: &Bytes) -> bool {
+    pub fn fits_size_limit(state: &Bytes) -> bool {
         state.len() as u64 <= MAX_SNAPSHOT_BYTES
     }
 
@@ -88,7 +89,7 @@ impl Incoming {
     }
 
     /// Discards the partly received snapshot if the node has learned all of its slots by other means.
-    pub fn forget_to(&mut self, first_unlearned: Slot) {
+    pub fn discard_if_covered(&mut self, first_unlearned: Slot) {
         self.0.take_if(|(upto, ..)| *upto <= first_unlearned);
     }
 
@@ -97,7 +98,7 @@ impl Incoming {
     /// The first part of a different snapshot, whether newer or older, replaces those parts and starts a new transfer,
     /// because that snapshot is the only one its sender has. A part that doesn't fit, or that declares a snapshot of
     /// more than 1 GiB, changes nothing, so the caller doesn't write a record for it.
-    pub fn take(&mut self, part: &SnapshotPart) -> bool {
+    pub fn add_part(&mut self, part: &SnapshotPart) -> bool {
         if part.total > MAX_SNAPSHOT_BYTES {
             return false;
         }
@@ -122,15 +123,16 @@ impl Incoming {
     }
 
     /// If all parts have arrived, ends the transfer and returns the snapshot's slot and state.
-    pub fn complete(&mut self) -> Option<(Slot, Bytes)> {
+    pub fn take_if_complete(&mut self) -> Option<(Slot, Bytes)> {
         let (upto, _, bytes) = self.0.take_if(|(_, total, bytes)| bytes.len() as u64 == *total)?;
         Some((upto, bytes.into()))
     }
 
-    /// The bytes received so far, as parts that can be passed back to [`take`](Self::take) one by one.
+    /// The bytes received so far, as parts that can be passed back to [`add_part`](Self::add_part) one by one.
     pub fn parts(&self) -> impl Iterator<Item = SnapshotPart> {
         self.0.iter().flat_map(|(upto, total, bytes)| {
-            let received_parts: Vec<_> = SnapshotPart::cut(*upto, &Bytes::from(bytes.as_slice()), 0, PART).collect();
+            let received_parts: Vec<_> =
+                SnapshotPart::split(*upto, &Bytes::from(bytes.as_slice()), 0, MAX_PART_BYTES).collect();
             // `cut` sees only the received bytes, so restore the size of the whole snapshot.
             received_parts.into_iter().map(|part| SnapshotPart { total: *total, ..part })
         })

@@ -1,7 +1,7 @@
 //! Adaptive timeouts that give an election enough time on slow links and disks.
 //!
-//! [`Pace`] collects the measured round-trip and disk sync times ([`Delay`]) and lengthens each timer according to what
-//! it is waiting for ([`Wait`]).
+//! [`AdaptiveTimeouts`] collects the measured round-trip and disk sync times ([`Delay`]) and lengthens each timer
+//! according to what it is waiting for ([`Wait`]).
 
 use alloc::collections::BTreeMap;
 use core::{ops::RangeInclusive, time::Duration};
@@ -37,7 +37,7 @@ pub enum Wait {
 ///
 /// A timer never becomes shorter than its configured duration.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Pace {
+pub struct AdaptiveTimeouts {
     /// The delays of the peers that are currently responding.
     peers: BTreeMap<NodeId, Delay>,
     /// The expected duration of a sync on this node, which ignores a single stall: see [`synced`](Self::synced).
@@ -59,7 +59,7 @@ pub struct Delay {
     pub last_sync: Duration,
 }
 
-impl Pace {
+impl AdaptiveTimeouts {
     /// Records the delay of `peer`. Pass `None` if the peer is not connected.
     pub fn measured(&mut self, peer: NodeId, delay: Option<Delay>) {
         match delay {
@@ -134,7 +134,7 @@ impl Pace {
 
     /// The range of durations for a timer that node `id` is setting now. `base` is its range on fast links and disks.
     /// Setting a timer for [`Wait::Contact`] or [`Wait::Leader`] also resets the backoff.
-    pub fn length(
+    pub fn start_timer(
         &mut self,
         id: NodeId,
         wait: Wait,
@@ -173,8 +173,8 @@ impl Pace {
         lengthen(base_min)..=lengthen(base_max).saturating_add(extra_jitter)
     }
 
-    /// Returns the range of durations that starts later. Use it to combine the results of [`length`](Self::length) and
-    /// [`Silence`](crate::Silence).
+    /// Returns the range of durations that starts later. Use it to combine the results of
+    /// [`start_timer`](Self::start_timer) and [`MessageGaps`](crate::MessageGaps).
     #[must_use]
     pub fn longer(first: RangeInclusive<Duration>, second: RangeInclusive<Duration>) -> RangeInclusive<Duration> {
         if first.start() < second.start() { second } else { first }
@@ -222,13 +222,13 @@ mod tests {
     const MS: Duration = Duration::from_millis(1);
 
     /// The shortest timer duration of node 2 in a cluster of three, in milliseconds.
-    fn min_timeout_ms(pace: &mut Pace, wait: Wait) -> u128 {
-        pace.length(NodeId(2), wait, &|nodes| nodes.len() >= 2, 200 * MS..=400 * MS).start().as_millis()
+    fn min_timeout_ms(pace: &mut AdaptiveTimeouts, wait: Wait) -> u128 {
+        pace.start_timer(NodeId(2), wait, &|nodes| nodes.len() >= 2, 200 * MS..=400 * MS).start().as_millis()
     }
 
     #[test]
     fn a_slow_peer_counts_only_if_the_quorum_needs_it() {
-        let mut pace = Pace::default();
+        let mut pace = AdaptiveTimeouts::default();
         pace.measured(NodeId(1), Some(Delay::new(1_000 * MS, Duration::ZERO)));
         pace.measured(NodeId(3), Some(Delay::new(MS, MS)));
         assert_eq!(min_timeout_ms(&mut pace, Wait::Leader), 200);
@@ -239,7 +239,7 @@ mod tests {
 
     #[test]
     fn one_slow_sync_is_a_stall_but_two_mean_a_slow_disk() {
-        let mut pace = Pace::default();
+        let mut pace = AdaptiveTimeouts::default();
         let timeout_after_sync = |millis| {
             pace.synced(millis * MS);
             min_timeout_ms(&mut pace, Wait::Contact)
@@ -250,7 +250,7 @@ mod tests {
 
     #[test]
     fn only_failed_ballots_back_off_and_a_known_leader_resets_the_backoff() {
-        let mut pace = Pace::default();
+        let mut pace = AdaptiveTimeouts::default();
         let mut timeout_after_firing = |wait| {
             pace.fired(wait);
             min_timeout_ms(&mut pace, Wait::Probe)

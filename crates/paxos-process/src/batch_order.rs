@@ -21,7 +21,7 @@ use crate::Process;
 /// overdue, and on a slow machine newly overdue timers could otherwise starve them forever.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Overdue<T> {
+pub struct BatchOrder<T> {
     /// The timer that fires at the start of the batch.
     pub first: Option<T>,
     /// Whether the batch may contain messages, including those that the process sent to itself. If not, they wait for
@@ -31,7 +31,7 @@ pub struct Overdue<T> {
     pub admits_requests: bool,
 }
 
-impl<T> Overdue<T> {
+impl<T> BatchOrder<T> {
     /// Applies the rules to `timers`, the overdue timers of `process`, ordered from earliest to latest.
     pub fn of<P: Process<Timer = T>>(process: &P, timers: impl IntoIterator<Item = T>) -> Self {
         let mut timers = timers.into_iter();
