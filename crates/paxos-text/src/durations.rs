@@ -2,35 +2,49 @@
 
 use std::time::Duration;
 
-use humantime::DurationError;
+use fundu::{CustomDurationParser, CustomTimeUnit, TimeUnit};
 
 /// Parses a duration such as `300ms`, `1.5s`, `2m`, `1h30m` or `0`, with the same units as etcd. It also accepts the
 /// `Debug` output of a [`Duration`].
 ///
 /// # Errors
 ///
-/// If a number or a unit is invalid. The error is a message for the user.
+/// If a number or a unit is invalid, or the duration is too long. The error is a message for the user.
 pub fn duration(text: &str) -> Result<Duration, String> {
-    // humantime accepts more than we want: it reads `5M` as five months and `1 5s` as 15 seconds. It can also panic if
-    // the total overflows.
-    let mut numbers = text.split(UNIT_LETTERS).filter(|number| !number.is_empty());
-    let has_valid_numbers = numbers.all(|number| number.parse().is_ok_and(|number: f64| number <= u32::MAX.into()));
-
-    match has_valid_numbers.then(|| humantime::parse_duration(text)) {
-        Some(Ok(duration)) => Ok(duration),
-        // The numbers are within the limit, so the cause is a fraction, as in `0.001h`.
-        Some(Err(DurationError::NumberOverflow)) => {
-            Err("too many decimal places: use fewer, or use a smaller unit".into())
-        }
-        _ => Err(format!(
-            "expected a number from 0 to {} followed by a unit (ms, s, m or h), such as 300ms or 0.5s",
-            u32::MAX
-        )),
+    let invalid = || "expected a number followed by a unit (ms, s, m or h), such as 300ms or 5s".to_owned();
+    // The parser would take a number without a unit for seconds, but the user may mean milliseconds.
+    if text != "0" && !text.ends_with(char::is_alphabetic) {
+        return Err(invalid());
     }
+
+    // Start a new part at each number. The parser's own splitting would read the typo `1.5.1s` as 1.5 s plus 0.1 s.
+    let is_in_number = |byte: &u8| byte.is_ascii_digit() || *byte == b'.';
+    let parts = text.as_bytes().chunk_by(|byte, next| is_in_number(byte) || !is_in_number(next));
+
+    let parser = CustomDurationParser::builder().time_units(&UNITS).disable_exponent().disable_infinity().build();
+    let mut total = Duration::ZERO;
+    for part in parts {
+        let part = parser.parse(&String::from_utf8_lossy(part)).map_err(|_| invalid())?;
+        total = total.saturating_add(part.try_into().map_err(|_| invalid())?);
+    }
+
+    if total > MAX_DURATION {
+        return Err("the duration is too long: the limit is about 292 years".into());
+    }
+    Ok(total)
 }
 
-/// The letters of the units `ns`, `us`, `µs`, `ms`, `s`, `m` and `h`.
-const UNIT_LETTERS: [char; 6] = ['n', 'u', 'µ', 'm', 's', 'h'];
+const UNITS: [CustomTimeUnit<'_>; 6] = [
+    CustomTimeUnit::with_default(TimeUnit::NanoSecond, &["ns"]),
+    CustomTimeUnit::with_default(TimeUnit::MicroSecond, &["us", "µs"]),
+    CustomTimeUnit::with_default(TimeUnit::MilliSecond, &["ms"]),
+    CustomTimeUnit::with_default(TimeUnit::Second, &["s"]),
+    CustomTimeUnit::with_default(TimeUnit::Minute, &["m"]),
+    CustomTimeUnit::with_default(TimeUnit::Hour, &["h"]),
+];
+
+/// The longest duration that etcd accepts. Adding it to the current time can't overflow.
+const MAX_DURATION: Duration = Duration::from_nanos(i64::MAX as u64);
 
 #[cfg(test)]
 mod tests {
@@ -41,6 +55,14 @@ mod tests {
         for (text, milliseconds) in
             [("0", 0), ("300ms", 300), ("1.5s", 1_500), ("2m", 120_000), ("2000us", 2), ("1h1m0.5s", 3_660_500)]
         {
+            assert_eq!(duration(text), Ok(Duration::from_millis(milliseconds)), "{text}");
+        }
+    }
+
+    /// A cluster stores some durations as they were typed.
+    #[test]
+    fn any_fraction_is_accepted() {
+        for (text, milliseconds) in [(".5h", 1_800_000), ("0.333h", 1_198_800), (".05s", 50), ("5.s", 5_000)] {
             assert_eq!(duration(text), Ok(Duration::from_millis(milliseconds)), "{text}");
         }
     }
@@ -56,13 +78,12 @@ mod tests {
 
     #[test]
     fn malformed_ambiguous_and_huge_durations_are_rejected() {
-        let malformed = ["", "5", "s", "-1s", "1.5.1s", "1m5", "1e3s", "ä"];
+        let malformed = ["", "5", "s", "-1s", "1.5.1s", "1m5", "1e3s", "ä", "infs", "1s-1s", "1+1s"];
         let ambiguous = ["5M", "5y", "5d", "5 s", "1 5s"];
-        let huge = ["4294967296s", "18446744073709551615s1000ms"];
+        let huge = ["2562048h", "99999999999s", "18446744073709551615s1000ms"];
         for text in [&malformed[..], &ambiguous, &huge].concat() {
             assert!(duration(text).is_err(), "{text}");
         }
-        assert!(duration("0.001h").unwrap_err().contains("use a smaller unit"));
-        assert_eq!(duration("4294967295s"), Ok(Duration::from_secs(u32::MAX.into())));
+        assert_eq!(duration("2562047h"), Ok(Duration::from_hours(2_562_047)));
     }
 }
