@@ -63,8 +63,9 @@ pub enum Commands {
     /// several machines, run the command on each machine with its own --id and --data, and with the same file, --peers
     /// and --name. If the command is interrupted, run it again.
     #[command(after_help = RESTORE_HELP)]
-    // Rename `--port`, which everywhere else in `paxos etcd` means the client port.
-    #[command(mut_arg("port", |arg| arg.long("peer-port")))]
+    // Rename `--port`, which everywhere else in `paxos etcd` means the client port. `paxos restore` needs the alias,
+    // because it forwards its own arguments to this command.
+    #[command(mut_arg("port", |arg| arg.long("peer-port").alias("port")))]
     Restore(Box<Restore>),
 }
 
