@@ -76,7 +76,6 @@ impl Cluster {
         loop {
             match self.supervisor.next_event(Instant::now() + COMMAND_TIMEOUT).unwrap().expect("the node starts") {
                 Event::Ready { .. } => return,
-                // `last_log_message` is the last message in the node's log.
                 Event::Ended { node, .. } => panic!("{}", self.supervisor.cluster.last_log_message(node)),
                 _ => {}
             }

@@ -9,7 +9,7 @@
 //! | `overview.rs` | combines the reports of all nodes for an operator |
 //! | `tolerance.rs` | [`tolerated`], which counts how many more voters can fail |
 //!
-//! `paxos-server` re-exports [`Readiness`], [`Obstacle`], [`tolerated`] and [`format_duration`].
+//! `paxos-server` re-exports [`Readiness`] and [`Obstacle`].
 
 mod lag;
 mod meter;

@@ -331,7 +331,7 @@ impl Writer {
     }
 
     /// Whether the running job has taken so long that the process was paused. When such a job finishes, the driver must
-    /// reset its [`Silence`](paxos_process::MessageGaps). Otherwise the node would mistake its own pause for a slow
+    /// reset its [`MessageGaps`](paxos_process::MessageGaps). Otherwise the node would mistake its own pause for a slow
     /// peer, and a longer timeout would delay the election that follows the stall.
     #[must_use]
     pub fn is_stalled(&self, now: Duration) -> bool {

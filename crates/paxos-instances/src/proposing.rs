@@ -117,8 +117,8 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
     }
 
     /// Proposes a no-op in the unfinished slots if this node has learned nothing since the last timeout, because the
-    /// nodes that started them may have stopped. It handles at most [`PAGE`] slots per call. Each slot ends up with
-    /// either the no-op or a value that may already have been chosen there.
+    /// nodes that started them may have stopped. It handles at most [`SLOTS_PER_FETCH`] slots per call. Each slot ends
+    /// up with either the no-op or a value that may already have been chosen there.
     pub(crate) fn fill_holes(&mut self, first_undecided: Slot, out: &mut Effects<V>) {
         let first_unlearned = self.learned();
         let is_stalled = self.learned_at_last_timeout.replace(first_unlearned) == Some(first_unlearned);

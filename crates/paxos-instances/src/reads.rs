@@ -6,8 +6,8 @@
 //! which no value has been chosen yet. The read waits for those too, and this node fills them if no other node does.
 //!
 //! A reply to a query from before a restart may cover too few slots. To rule out such replies, a node picks a new
-//! *incarnation* number (`life` in the messages) when it sends its first `Ask` after starting. The number is durable
-//! before any other node receives it.
+//! *incarnation* number when it sends its first `Ask` after starting, and stores it in a `Life` record. The number is
+//! durable before any other node receives it.
 //!
 //! With [`Tuning::cumulative_replies`](paxos_messages::Tuning::cumulative_replies), a reply also counts for all reads
 //! that this node started before the one that it answers. This is safe because the reply was sent after those reads had

@@ -10,8 +10,7 @@
 //! are therefore encoded as a *note* that takes the place of n0's address, which nodes store but never connect to:
 //!
 //! ```text
-//! members 2: n1 n2 n3, learners n4 n5, n0 at roles/vote=4/stay=5/calls=9c01e7d2+51aa03f8, n4 at host:7004, n5 at
-//! host:7005
+//! members 2: n1 n2 n3, learners n4 n5, n0 at roles/vote=4/stay=5/calls=9c01e7d2+51aa03f8, n4 at host:7004, n5 at host:7005
 //! ```
 
 use alloc::{format, string::ToString, vec::Vec};

@@ -15,7 +15,7 @@ pub struct ProgressTracker {
     learned: BTreeMap<NodeId, Slot>,
     /// The node that was last asked for missing values.
     asked: Option<NodeId>,
-    /// This node's progress at the last call to `has_progressed`: its first unlearned slot, and how many bytes of a new
+    /// This node's progress at the last call to `check_progress`: its first unlearned slot, and how many bytes of a new
     /// snapshot it had received.
     progress: Option<(Slot, u64)>,
 }

@@ -38,8 +38,8 @@ use crate::{
 /// # use paxos_process::NodeId;
 /// # use paxos_quorums::Quorums;
 /// # fn run(
-/// #     id: NodeId, quorums: Quorums, identity: Identity, config: impl Fn() -> Config<Replica<String>,
-/// Matching<Replica<String>>>,
+/// #     id: NodeId, quorums: Quorums, identity: Identity,
+/// #     config: impl Fn() -> Config<Replica<String>, Matching<Replica<String>>>,
 /// # ) -> Result<(), Box<dyn std::error::Error>> {
 /// let is_first_start = std::env::args().any(|argument| argument == "--new-cluster");
 /// let mut beginning = if is_first_start { Beginning::NewCluster } else { Beginning::Member };

@@ -141,7 +141,7 @@ fn command_not_included() -> anyhow::Result<ExitCode> {
 /// Parses this process's command line and runs the command. `--help` explains the exit codes.
 #[must_use]
 pub fn run(laboratory: &Laboratory) -> ExitCode {
-    ending::respect_nohup(); // respects `nohup`, and must run before any thread starts
+    ending::respect_nohup(); // must run before any thread starts
 
     let parse_args = |mut definition| parse(&mut definition, env::args_os().collect());
     let mut matches = parse_args(command(laboratory));

@@ -28,8 +28,8 @@ use crate::{checks::counted, knowledge};
 /// so on. Even a node that has missed membership changes therefore leads to the current members, which are added to
 /// `config`.
 ///
-/// Returns each node's reply, the latest chosen membership, the nodes found at unexpected addresses (see [`strays`]),
-/// and an overview of which nodes can vote.
+/// Returns each node's reply, the latest chosen membership, the nodes found at unexpected addresses (see
+/// [`misaddressed_nodes`]), and an overview of which nodes can vote.
 pub(crate) fn discover(config: &mut Config) -> (Inspected, Option<Configuration>, BTreeMap<NodeId, String>, Overview) {
     let mut queried_nodes = NodeSet::EMPTY;
     let mut relocated_nodes = NodeSet::EMPTY;

@@ -1,6 +1,6 @@
 //! The contents of a register, and the CASPaxos change function that applies client operations to them.
 //!
-//! A *register* holds the replicated [`State`] of one [`Key`]. A [`RegisterOp`] is one client operation, and
+//! A *register* holds the replicated [`State`] of one [`Key`]. A [`RegisterOp`] is one client operation, and a
 //! [`RegisterBatch`] is a batch of them, which CASPaxos applies to the register as a single *change*.
 
 use alloc::vec::Vec;

@@ -135,8 +135,7 @@ pub trait System {
 
     /// Whether a node keeps handling events while a slow disk syncs, as a real node does (see
     /// [`SyncPolicy`](paxos_process::SyncPolicy)). If so, a leader also [transfers leadership](Load::hand_over) when
-    /// its disk falls behind. By default this is enabled only in runs with [targeted faults](Self::aims), because other
-    /// runs must be reproducible from their choices alone.
+    /// its disk falls behind. By default this is enabled only in runs with [targeted faults](Self::aims).
     fn works_during_syncs(&self) -> bool {
         !self.aims().is_empty()
     }

@@ -192,7 +192,7 @@ impl<P: Playable> Cluster<P::Decree> for TypedCluster<P> {
     }
 
     fn has_no_requests(&self) -> bool {
-        // `wanted` lists the requested values, plus the `implicit_values` ones that need no request, such as a no-op.
+        // `wanted` lists the requested values, plus the `implicit_values`, which need no request, such as a no-op.
         self.world.history().wanted().len() == P::implicit_values().len()
     }
 

@@ -51,7 +51,7 @@ struct Modules<'a> {
     /// Each module's path and source file.
     files: Vec<(String, &'a TextFile)>,
     /// Maps each re-exported name to the path that its `pub use` gives, such as `timed::EventQueue` to
-    /// `agenda::EventQueue`.
+    /// `event_queue::EventQueue`.
     re_exports: BTreeMap<String, String>,
 }
 

@@ -49,8 +49,8 @@ fn check_all_conditions<P: Replica>(protocol: &str, new_replica: fn(NodeId, Quor
                 let times = run_scenario(&cluster, round_trip_ms, sync_ms, seed)
                     .unwrap_or_else(|error| panic!("{case}: {error}"));
 
-                // Followers adapt their timeouts to a slow leader and remember it for a few minutes (see `Silence`),
-                // during which they wait up to 1 s.
+                // Followers adapt their timeouts to a slow leader and remember it for a few minutes (see
+                // `MessageGaps`), during which they wait up to 1 s.
                 let [_, _, after_fast_crash, after_quorum_loss] = times;
                 assert!(after_fast_crash < 1_100 && after_quorum_loss < 1_000, "{case}: {times:?} ms");
                 worst_times = std::array::from_fn(|index| times[index].max(worst_times[index]));

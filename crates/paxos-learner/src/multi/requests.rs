@@ -43,8 +43,8 @@ struct Layout {
     upto: Slot,
     /// The size of the snapshot in bytes.
     total: u64,
-    /// The length of the short first part (see `transfers.rs`), or 0. Item `n` starts at byte `base_offset + n *
-    /// MAX_PART_BYTES`.
+    /// The length of the short first part (see `transfers.rs`), or 0. Item `n` starts at byte
+    /// `base_offset + n * MAX_PART_BYTES`.
     base_offset: u64,
 }
 

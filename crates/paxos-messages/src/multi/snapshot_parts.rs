@@ -133,7 +133,7 @@ impl SnapshotAssembler {
         self.0.iter().flat_map(|(upto, total, bytes)| {
             let received_parts: Vec<_> =
                 SnapshotPart::split(*upto, &Bytes::from(bytes.as_slice()), 0, MAX_PART_BYTES).collect();
-            // `cut` sees only the received bytes, so restore the size of the whole snapshot.
+            // `split` sees only the received bytes, so restore the size of the whole snapshot.
             received_parts.into_iter().map(|part| SnapshotPart { total: *total, ..part })
         })
     }

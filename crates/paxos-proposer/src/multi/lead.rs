@@ -365,8 +365,8 @@ impl<V: Value> Proposer<V> {
         }
     }
 
-    /// The nodes that still receive proposals, or `None` unless this is a leader that [spares](Self::skip_acceptors)
-    /// some nodes.
+    /// The nodes that still receive proposals, or `None` unless this is a leader that [skips](Self::skip_acceptors)
+    /// some acceptors.
     #[must_use]
     pub fn thrifty_recipients(&self) -> Option<NodeSet> {
         let Stage::Leading(lead) = &self.stage else { return None };

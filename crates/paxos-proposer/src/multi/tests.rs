@@ -293,7 +293,7 @@ fn opens_a_ballot_above_all_known_ballots() {
     assert!(!proposer.is_electing() && proposer.leads().is_none());
 }
 
-/// An election waits for the nodes that `open` requires, even if the others form a quorum.
+/// An election waits for the nodes that `start_election` requires, even if the others form a quorum.
 #[test]
 fn waits_for_a_required_nodes_promise() {
     let mut proposer = Proposer::<char>::new(PROPOSER_ID, quorums(), WINDOW);

@@ -212,7 +212,7 @@ fn protocol_choices() -> Vec<(&'static str, String)> {
     let protocols = ENTRIES.iter().filter(|entry| entry.purpose != Purpose::LogWithoutLeader);
     let protocols = protocols.map(|entry| (entry.name, entry.about.into()));
 
-    // `world` is a store's name in scripts, such as `kv-raft`. `Purpose::Graph` is Egalitarian Paxos.
+    // A store's name in scripts looks like `kv-raft`. `Purpose::Graph` is Egalitarian Paxos.
     let stores = Protocol::ALL.into_iter().filter(|store| store.entry().purpose != Purpose::Graph);
     let stores = stores.map(|store| (store.script_name(), format!("A key-value store on {}", store.title())));
 

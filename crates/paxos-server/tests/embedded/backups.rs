@@ -116,7 +116,7 @@ async fn a_cluster_restored_from_the_last_survivor_restarts_grows_and_detects_da
         let nodes = start_all::<Sum>(&restored_configs[..2]).await;
         assert_eq!(nodes[0].members().await.unwrap().configuration.members.number, 0);
 
-        // Wipe n3. It must recover its data if the protocol supports that (`recalls`), and must stop otherwise.
+        // Wipe n3. It must recover its data if the protocol supports that, and must stop otherwise.
         fs::remove_dir_all(restored_configs[2].data()).unwrap();
         let wiped_node = start(restored_configs[2].clone()).await;
         match &wiped_node {

@@ -345,7 +345,7 @@ async fn a_wiped_node_that_claims_to_be_new_recovers_or_stops() {
         nodes.pop().unwrap().read(|_| ()).await.unwrap();
         fs::remove_dir_all(configs[2].data()).unwrap();
 
-        // The node must recover its data if the protocol supports that (`recalls`), and must stop otherwise.
+        // The node must recover its data if the protocol supports that, and must stop otherwise.
         match start(configs[2].clone()).await {
             node if protocol.recovers_lost_disk() => assert_eq!(node.unwrap().read(|sum| sum.0).await, Ok(5)),
             Ok(node) => assert!(matches!(with_timeout(node.ended()).await, NodeError::LostData(_))),

@@ -1,4 +1,4 @@
-//! The kinds of targeted faults, which deliberately create rare situations. Each kind is a [`TargetedFault`].
+//! Defines [`TargetedFault`], the kinds of faults that deliberately create rare situations.
 //!
 //! A random fault hits a random node at a random time. Some bugs only show up after several events in a particular
 //! order, for example when a node misses two membership changes and then can't reach the leader. Even thousands of

@@ -1,6 +1,6 @@
-//! The core of the simulator. It advances the virtual clock, takes events from a queue (the [`EventQueue`]), and turns
-//! them into [`Choice`]s, which are the steps of the simulated cluster's [`World`]. The sibling modules add the
-//! engine's methods for batches, disks, the network and faults.
+//! The core of the simulator. It advances the virtual clock, takes events from the [`EventQueue`], and turns them into
+//! [`Choice`]s, which are the steps of the simulated cluster's [`World`]. The sibling modules add the engine's methods
+//! for batches, disks, the network and faults.
 
 use std::{
     any::Any,

@@ -1,5 +1,4 @@
-//! The simulator's event queue, called the [`EventQueue`]. Events are ordered by time, and events with the same time
-//! stay in insertion order.
+//! The simulator's [`EventQueue`]. Events are ordered by time, and events with the same time stay in insertion order.
 
 use std::{cmp::Ordering, collections::BinaryHeap, time::Duration};
 

@@ -1,6 +1,5 @@
 //! The simulation engine's data types: scheduled events, the state of each simulated node, and the observations from
-//! which the engine schedules further events. An [`TargetedFault`] is a kind of targeted fault, which deliberately
-//! creates a rare situation.
+//! which the engine schedules further events. A [`TargetedFault`] deliberately creates a rare situation.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},

@@ -37,7 +37,7 @@ fn a_session_ends_when_its_cluster_is_replaced() {
         let mut machines = Machines::with_cluster(protocol);
         let runtime = Builder::new_current_thread().enable_all().build().unwrap();
         let [busy_client, idle_client] = [(); 2].map(|()| Client::new(client_config(&machines)));
-        // `stay` keeps this client from ever switching to another cluster.
+        // `pin_cluster` keeps this client from ever switching to another cluster.
         let pinned_client =
             Client::new(Config { deadline: Duration::from_secs(1), ..client_config(&machines) }).pin_cluster();
         eventually("the first read", || runtime.block_on(pinned_client.get("first")).is_ok());

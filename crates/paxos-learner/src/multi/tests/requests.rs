@@ -105,7 +105,7 @@ fn a_learner_requests_no_further_values_while_more_than_three_pages_are_outstand
     }
     assert_eq!(deliver_values(&mut learner, [4 * SLOTS_PER_FETCH - 1]), []);
 
-    // Four values have arrived so far, so it takes another `PAGE - 4` to get down to three pages.
+    // Four values have arrived so far, so it takes another `SLOTS_PER_FETCH - 4` to get down to three pages.
     assert_eq!(deliver_values(&mut learner, 1..SLOTS_PER_FETCH - 4), []);
     assert_eq!(deliver_values(&mut learner, [0]), [slot_request(LEADER, 4 * SLOTS_PER_FETCH..5 * SLOTS_PER_FETCH)]);
 }

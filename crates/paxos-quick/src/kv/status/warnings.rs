@@ -207,7 +207,7 @@ fn stopped_node_warning(cluster: &LocalCluster, node: NodeId) -> Option<Warning>
         return Some(Warning {
             is_alarm: cause == Cause::Disagreement,
             nodes: [node].into(),
-            text: cluster.last_log_message(node), // the last message in the node's log file
+            text: cluster.last_log_message(node),
         });
     }
     if cause != Cause::NoRecovery {
