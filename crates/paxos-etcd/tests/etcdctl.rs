@@ -189,6 +189,15 @@ fn a_new_member_can_replace_a_dead_one() {
     });
 }
 
+/// `paxos restore` forwards its arguments to this program, and calls the option `--port`.
+#[test]
+fn restore_accepts_both_names_for_the_peer_port() {
+    for option in ["--peer-port", "--port"] {
+        let output = Command::new(PROGRAM).args(["restore", option, "7001", "--help"]).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+    }
+}
+
 #[needs("etcdctl")]
 #[test]
 #[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
