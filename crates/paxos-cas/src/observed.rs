@@ -80,7 +80,7 @@ fn log_entries<'a, S, C: Clone + 'a, H: Listed<C>>(register: &'a Register<S, H>)
 fn numbered_entries<'a, S, C: Clone + 'a, H: Listed<C>>(
     register: &'a Register<S, H>,
 ) -> impl Iterator<Item = (Slot, Entry<C>)> {
-    first_listed_slot(register).onwards().zip(log_entries(register))
+    first_listed_slot(register).and_later().zip(log_entries(register))
 }
 
 impl<C: Change, H: Listed<C>> Observed for Replica<char, C, H> {
@@ -101,7 +101,7 @@ impl<C: Change, H: Listed<C>> Observed for Replica<char, C, H> {
                 let ballot = *ballot;
                 let quorum = self.proposer.elected_by(&JUDGED);
                 let entries = log_entries(register).chain([Entry::Noop]); // the no-op marks the end
-                let slots = first_listed_slot(register).onwards();
+                let slots = first_listed_slot(register).and_later();
                 let propose = |(slot, value)| Fact::Proposed { slot, ballot, value, quorum };
                 Some(Fact::All(slots.zip(entries).map(propose).collect()))
             }

@@ -96,7 +96,7 @@ impl<S: State> StoreNode for Service<multi::Replica<Batch>, S> {
 
     /// Counts this node's consecutive votes after the slots that it has learned.
     fn unconfirmed(&self) -> u64 {
-        let unlearned_slots = self.replica().learner().learned().onwards();
+        let unlearned_slots = self.replica().learner().learned().and_later();
         unlearned_slots.map_while(|slot| self.replica().acceptor().accepted(slot)).count() as u64
     }
 

@@ -71,7 +71,7 @@ impl LeadershipTransfer {
 
     /// Whether the leader waits for its successor.
     #[must_use]
-    pub const fn is_pending(&self) -> bool {
+    pub const fn is_enabled(&self) -> bool {
         self.is_enabled
     }
 

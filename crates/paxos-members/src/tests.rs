@@ -70,7 +70,7 @@ fn a_change_has_no_effect_until_the_previous_one_is_settled() {
         ("members 3: n2 n3 n4, window 2", true), // a change that affects only learners needs no settling
     ];
 
-    for (slot, (text, has_effect)) in Slot(0).onwards().zip(changes) {
+    for (slot, (text, has_effect)) in Slot(0).and_later().zip(changes) {
         assert_eq!(
             membership.apply(slot, &membership.parse_change(&text.into()).unwrap()),
             has_effect,

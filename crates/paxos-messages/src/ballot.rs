@@ -90,7 +90,7 @@ impl Slot {
     }
 
     /// Iterates over this slot and all later ones, up to but excluding [`END`](Self::END).
-    pub fn onwards(self) -> impl Iterator<Item = Self> {
+    pub fn and_later(self) -> impl Iterator<Item = Self> {
         (self.0..Self::END.0).map(Self)
     }
 }

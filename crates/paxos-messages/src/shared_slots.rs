@@ -168,7 +168,7 @@ impl<T> SharedSlots<T> {
 
     /// All values from `slot` on, in slot order.
     pub fn iter_from(&self, slot: Slot) -> impl Iterator<Item = (Slot, &T)> {
-        self.runs(slot..Slot::END).flat_map(|(first, values)| first.onwards().zip(values))
+        self.runs(slot..Slot::END).flat_map(|(first, values)| first.and_later().zip(values))
     }
 
     /// All values, in slot order.

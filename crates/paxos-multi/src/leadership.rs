@@ -251,7 +251,7 @@ impl<V: Value> Replica<V> {
     /// [`LeadershipTransfer`](paxos_leader::LeadershipTransfer) enabled, the leader first waits for `target` to reply
     /// to its heartbeats. Otherwise it decides immediately.
     pub(crate) fn on_transfer(&mut self, target: NodeId, out: &mut Effects<V>) {
-        if !self.handover.is_pending() {
+        if !self.handover.is_enabled() {
             if self.is_nearly_caught_up(target) {
                 self.transfer_leadership(target, out);
             }

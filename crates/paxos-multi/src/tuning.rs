@@ -33,7 +33,7 @@ impl<V: Value> Replica<V> {
         tuning.receipts = self.has_receipts();
         tuning.short_waits = self.has_overlapping_reads();
         tuning.measured = self.lag_check == LagCheck::ByDriver;
-        tuning.catch_up_first = self.handover.is_pending();
+        tuning.catch_up_first = self.handover.is_enabled();
         tuning.backs_off = self.handover.backs_off();
         tuning.asks_again = self.long_election.is_enabled();
         tuning.detects_loss = self.detects_loss();

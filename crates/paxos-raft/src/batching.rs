@@ -85,7 +85,7 @@ impl<V: Value> Replica<V> {
 
         // Otherwise the log may already have some of the entries, or conflicting ones, so check them one at a time.
         let mut end = first_slot;
-        for (slot, entry) in first_slot.onwards().zip(&entries[..valid_count]) {
+        for (slot, entry) in first_slot.and_later().zip(&entries[..valid_count]) {
             end = self.write_entry(slot, Some(entry.clone()), out);
         }
         end

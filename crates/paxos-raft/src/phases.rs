@@ -390,7 +390,7 @@ impl<V: Value> Replica<V> {
         let upto = upto.min(self.log.end());
         if upto > self.chosen {
             for (first_slot, entries) in self.log.entry_chunks(self.chosen..upto) {
-                let slots = first_slot.onwards().zip(entries);
+                let slots = first_slot.and_later().zip(entries);
                 out.outputs.extend(slots.map(|(slot, (_, value))| Output::Chosen { slot, value: value.clone() }));
             }
             self.chosen = upto;

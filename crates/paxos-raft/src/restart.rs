@@ -67,7 +67,7 @@ impl<V: Value> Replica<V> {
                 self.notify_written(slot);
             }
             Record::AppendedAll(first_slot, entries) => {
-                for (slot, (term, entry)) in first_slot.onwards().zip(entries.iter().cloned()) {
+                for (slot, (term, entry)) in first_slot.and_later().zip(entries.iter().cloned()) {
                     self.restore(Record::Appended(slot, term, entry));
                 }
             }

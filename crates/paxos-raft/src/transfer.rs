@@ -35,7 +35,7 @@ impl<V: Value> Replica<V> {
     /// Handles the application's request to transfer leadership to `target`. The request is ignored if this node isn't
     /// the leader or `target` can't take over.
     pub(crate) fn on_transfer(&mut self, target: NodeId, out: &mut Effects<V>) {
-        if !self.handover.is_pending() {
+        if !self.handover.is_enabled() {
             self.transfer_immediately(target, out);
         } else if let Some(matched) = self.leader_state_mut().and_then(|leader| leader.match_index_of(target))
             && self.may_transfer_to(target)
@@ -101,7 +101,7 @@ impl<V: Value> Replica<V> {
             if self.detector.is_leased() {
                 self.handover.on_step_down_for(transferee.node);
                 self.step_down(out); // followers won't vote for the target while they receive heartbeats
-            } else if self.handover.is_pending() {
+            } else if self.handover.is_enabled() {
                 out.set_timer(Timer::Election); // a new command would make the candidate's log too short
             }
         }

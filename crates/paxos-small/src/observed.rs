@@ -128,7 +128,7 @@ impl<V: Value> Observed for Changing<V> {
     /// the checkers must see how much of the log is stored.
     fn memory_of(&self, first_slot: Slot, last_slot: Slot) -> Memory<Entry<V>> {
         let log = self.replica();
-        let first_missing = log.delivered.onwards().find(|slot| !log.chosen.contains_key(slot)).unwrap_or(Slot::END);
+        let first_missing = log.delivered.and_later().find(|slot| !log.chosen.contains_key(slot)).unwrap_or(Slot::END);
         Memory { from: first_missing, ..log.memory_of(first_slot.max(first_missing), last_slot) }
     }
 

@@ -223,7 +223,7 @@ fn find_two_learned_values<V: Decree>(
 fn find_gap<V: Decree>(observer: &Observer<V>, nodes: NodeSet) -> Option<[Evidence; 2]> {
     nodes.iter().find_map(|node| {
         let history = &observer.nodes[&node];
-        let expected_slots = history.snapshot_end.unwrap_or(Slot(0)).onwards();
+        let expected_slots = history.snapshot_end.unwrap_or(Slot(0)).and_later();
         let ((slot, value), missing) =
             history.learned.iter().zip(expected_slots).find(|((slot, _), next)| *slot > next)?;
 

@@ -77,7 +77,7 @@ impl<V: Value> Log<V> {
         out: &mut Effects<V>,
     ) {
         proposed.move_below(end, &mut self.values, |first, votes| {
-            let values = || first.onwards().zip(votes.iter().map(|vote| vote.value.clone()));
+            let values = || first.and_later().zip(votes.iter().map(|vote| vote.value.clone()));
             if !is_recorded {
                 out.records.extend(values().map(|(slot, value)| Record::Learned(slot, value)));
             }

@@ -48,7 +48,7 @@ impl<V> Proposals<V> {
 
     /// The slots and their values.
     pub fn iter(&self) -> impl Iterator<Item = (Slot, &Entry<V>)> {
-        self.first.onwards().zip(self.votes.iter().map(|vote| &vote.value))
+        self.first.and_later().zip(self.votes.iter().map(|vote| &vote.value))
     }
 }
 
@@ -92,7 +92,7 @@ impl<V: Clone> Message<V> {
                 Some(Box::new(proposals.iter().map(to_accept)))
             }
             Self::AcceptedAll { ballot, from, until } => {
-                let slots = from.onwards().take_while(|slot| *slot < *until);
+                let slots = from.and_later().take_while(|slot| *slot < *until);
                 Some(Box::new(slots.map(|slot| Self::Accepted { ballot: *ballot, slot })))
             }
             _ => None,
@@ -104,7 +104,7 @@ impl<V: Clone> Record<V> {
     /// Splits a batched record into one `Accepted` for each slot. Returns `None` for any other record.
     pub fn parts(&self) -> Option<impl Iterator<Item = Self>> {
         let Self::AcceptedAll(proposals) = self else { return None };
-        let votes = proposals.first.onwards().zip(&*proposals.votes);
+        let votes = proposals.first.and_later().zip(&*proposals.votes);
         Some(votes.map(|(slot, vote)| Self::Accepted(slot, vote.clone())))
     }
 }

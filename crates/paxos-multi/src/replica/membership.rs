@@ -177,7 +177,7 @@ impl<V: Value> Replica<V> {
 
         // Slots that a snapshot has replaced are no longer stored.
         let first_stored = first_slot.max(self.learner.first());
-        for slot in first_stored.onwards().take_while(|slot| *slot < self.learner.learned()) {
+        for slot in first_stored.and_later().take_while(|slot| *slot < self.learner.learned()) {
             if let Some(change) = self.learner.chosen(slot).and_then(|entry| members.change(entry)) {
                 if self.identity_check.is_recorded() {
                     members.assert_follows(&change);
@@ -292,7 +292,7 @@ impl<V: Value> Replica<V> {
     /// the chosen value needs its own record.
     fn persist_overwritten_values(&self, first_slot: Slot, out: &mut Effects<V>) {
         let first_stored = first_slot.max(self.learner.first());
-        for slot in first_stored.onwards().take_while(|slot| *slot < self.learner.learned()) {
+        for slot in first_stored.and_later().take_while(|slot| *slot < self.learner.learned()) {
             if let (Some(chosen_ballot), Some(vote)) = (self.learner.learned_in(slot), self.acceptor.accepted(slot))
                 && vote.ballot > chosen_ballot
                 && let Some(chosen) = self.learner.chosen(slot).filter(|chosen| **chosen != vote.value)

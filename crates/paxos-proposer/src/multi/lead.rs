@@ -2,7 +2,7 @@
 //! proposes new commands, and retransmits any proposals that don't receive enough votes.
 //!
 //! The *window* limits how many slots may be in flight. A *thrifty* leader saves messages by sending its proposals to
-//! only a quorum, and *spares* the other acceptors.
+//! only a quorum, and *skips* the other acceptors.
 
 use paxos_messages::{
     Ballot, SharedSlots, Slot, Slots, Vote,
@@ -37,7 +37,7 @@ pub(super) struct Lead<V> {
     /// The backoff that decides when overdue proposals are retransmitted.
     backoff: RetryBackoff,
     /// Acceptors that the leader doesn't ask to vote, because the others form a quorum and are responding.
-    pub(super) spared: NodeSet,
+    pub(super) skipped: NodeSet,
     /// The slots that lacked a quorum at the last call of [`Proposer::retransmit_lost`].
     #[cfg_attr(feature = "serde", serde(skip))]
     outstanding: Outstanding,
@@ -60,7 +60,7 @@ pub(super) struct Terms {
 enum Repeat {
     /// The first [`MAX_RETRANSMITTED_SLOTS`] proposals whose votes are overdue.
     Overdue,
-    /// All proposals, because the spared acceptors haven't received any of them.
+    /// All proposals, because the skipped acceptors haven't received any of them.
     All,
 }
 
@@ -86,7 +86,7 @@ impl<V: Value> Lead<V> {
             stale: Slot(0),
             progress: chosen,
             backoff: RetryBackoff::default(),
-            spared: NodeSet::EMPTY,
+            skipped: NodeSet::EMPTY,
             outstanding: Outstanding::new(),
         }
     }
@@ -141,7 +141,7 @@ impl<V: Value> Lead<V> {
 
         self.next = slot.next();
         self.proposed.insert(slot, Vote { ballot, value: value.clone() });
-        out.send(to.difference(self.spared), Message::Accept { ballot, slot, value, chosen });
+        out.send(to.difference(self.skipped), Message::Accept { ballot, slot, value, chosen });
         self.check_invariants();
     }
 
@@ -152,7 +152,7 @@ impl<V: Value> Lead<V> {
 
         self.proposed.insert_all(self.next, proposals.votes());
         self.next = proposals.slots().end;
-        out.send(to.difference(self.spared), Message::AcceptAll { proposals, chosen });
+        out.send(to.difference(self.skipped), Message::AcceptAll { proposals, chosen });
         self.check_invariants();
     }
 
@@ -174,8 +174,8 @@ impl<V: Value> Lead<V> {
     /// all proposals to all acceptors, including the proposals already in flight.
     fn stop_sparing_if_stalled(&mut self) -> Repeat {
         let is_stalled = self.proposed.first().is_some_and(|slot| slot < self.stale);
-        if is_stalled && !self.spared.is_empty() {
-            self.spared = NodeSet::EMPTY;
+        if is_stalled && !self.skipped.is_empty() {
+            self.skipped = NodeSet::EMPTY;
             self.stale = self.next;
             return Repeat::All;
         }
@@ -370,7 +370,7 @@ impl<V: Value> Proposer<V> {
     #[must_use]
     pub fn thrifty_recipients(&self) -> Option<NodeSet> {
         let Stage::Leading(lead) = &self.stage else { return None };
-        (!lead.spared.is_empty()).then(|| self.nodes().difference(lead.spared))
+        (!lead.skipped.is_empty()).then(|| self.nodes().difference(lead.skipped))
     }
 
     /// Stops sending proposals to `nodes`. The remaining acceptors must form a quorum. If one of them fails to vote for
@@ -378,9 +378,9 @@ impl<V: Value> Proposer<V> {
     /// further calls have no effect.
     pub fn skip_acceptors(&mut self, nodes: NodeSet) {
         if let Stage::Leading(lead) = &mut self.stage
-            && lead.spared.is_empty()
+            && lead.skipped.is_empty()
         {
-            lead.spared = nodes;
+            lead.skipped = nodes;
         }
     }
 }

@@ -48,11 +48,11 @@ impl<V: Value> Proposer<V> {
     /// After a change, you must therefore call [`start_election`](Self::start_election), and then call this method
     /// again once the first set's slots are chosen.
     pub fn set_voters(&mut self, quorums: Quorums, next_voters: Option<(Slot, Quorums)>, recipients: NodeSet) {
-        // The acceptors that a thrifty leader has left out (spared) may be needed for a quorum of the new voters.
+        // The acceptors that a thrifty leader has skipped may be needed for a quorum of the new voters.
         if quorums != self.voters.quorums.first
             && let Stage::Leading(lead) = &mut self.stage
         {
-            lead.spared = NodeSet::EMPTY;
+            lead.skipped = NodeSet::EMPTY;
         }
 
         self.voters.quorums = Joint { first: quorums, next: next_voters.map(|(_, next_quorums)| next_quorums) };

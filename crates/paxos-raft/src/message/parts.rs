@@ -26,7 +26,7 @@ impl<V: Clone> Record<V> {
     /// If this record is a batch, returns one `Appended` record for each of its entries.
     pub fn parts(&self) -> Option<impl Iterator<Item = Self>> {
         let Self::AppendedAll(first_slot, entries) = self else { return None };
-        let entries_by_slot = first_slot.onwards().zip(entries.iter());
+        let entries_by_slot = first_slot.and_later().zip(entries.iter());
         Some(entries_by_slot.map(|(slot, (term, entry))| Self::Appended(slot, *term, entry.clone())))
     }
 }

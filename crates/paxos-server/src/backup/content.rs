@@ -83,7 +83,7 @@ impl Content {
     /// The entries to restore, each with its slot. The new cluster has its own members, so the old cluster's membership
     /// changes are replaced by no-ops.
     fn entries_to_restore(&self) -> impl Iterator<Item = (Slot, Entry<Batch>)> {
-        Slot(self.snapshot_end).onwards().zip(self.entries.iter().map(|entry| match entry {
+        Slot(self.snapshot_end).and_later().zip(self.entries.iter().map(|entry| match entry {
             Entry::Command(batch) if batch.change().is_some() => Entry::Noop,
             entry => entry.clone(),
         }))

@@ -86,7 +86,7 @@ fn actions_in<V: ToString>(fact: &Fact<V>) -> Vec<Action> {
         Fact::Proposed { slot, ballot, value, .. } => vec![Action::Proposed(*slot, vote(*ballot, value))],
         Fact::Voted { slot, vote: Vote { ballot, value } } => vec![Action::Voted(*slot, vote(*ballot, value))],
         Fact::VotedAll { ballot, from, values } => {
-            from.onwards().zip(values).map(|(slot, value)| Action::Voted(slot, vote(*ballot, value))).collect()
+            from.and_later().zip(values).map(|(slot, value)| Action::Voted(slot, vote(*ballot, value))).collect()
         }
         Fact::Learned { slot, value } => vec![Action::Learned(*slot, value.to_string())],
         Fact::Installed { upto } => vec![Action::Installed(*upto)],

@@ -398,7 +398,7 @@ fn membership_changes<P: Observed>(process: &P, fact: &Fact<P::Decree>) -> Vec<(
     };
 
     let parse_change = |value| process.membership_change(value)?.parse().ok();
-    let slot_values = first_slot.onwards().zip(values);
+    let slot_values = first_slot.and_later().zip(values);
     let changes = slot_values.filter_map(|(slot, value)| Some((parse_change(value)?, slot, value)));
     changes.map(|(change, slot, value)| (slot, value.clone(), change)).collect()
 }

@@ -11,7 +11,7 @@ use super::{members::voters, members_starter};
 pub fn proposed(slot: Slot, log: &Log<'_>, alpha: u64) -> Option<NodeSet> {
     let voted_values = log.votes.iter().map(|(slot, vote)| (*slot, vote.value.clone()));
     let chosen: BTreeMap<_, _> = voted_values.chain(log.chosen.clone()).collect();
-    let first_hole = log.first_hole.onwards().find(|slot| !chosen.contains_key(slot))?;
+    let first_hole = log.first_hole.and_later().find(|slot| !chosen.contains_key(slot))?;
     voters(slot, &Log { chosen: &chosen, first_hole, ..*log }, alpha)
 }
 

@@ -24,7 +24,7 @@ pub fn hole(from: Slot, promises: &[Promise]) -> Proposals {
 
 /// Closes holes by moving later values down.
 pub fn moves(from: Slot, promises: &[Promise]) -> Proposals {
-    from.onwards().zip(hole(from, promises).into_values()).collect()
+    from.and_later().zip(hole(from, promises).into_values()).collect()
 }
 
 /// Copies the longest log instead of comparing the votes slot by slot.

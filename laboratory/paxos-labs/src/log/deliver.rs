@@ -102,7 +102,7 @@ fn check_fetched_slots(log: &Log, below: Slot, slots_to_fetch: &[Slot]) -> Findi
 
 /// Returns the first slot, starting at `from`, that is unlearned or contains a command.
 fn skip_no_ops(from: Slot, log: &Log) -> Slot {
-    from.onwards().find(|slot| log.chosen().get(slot) != Some(&Entry::Noop)).unwrap_or(from)
+    from.and_later().find(|slot| log.chosen().get(slot) != Some(&Entry::Noop)).unwrap_or(from)
 }
 
 /// Checks that `log.next` has only moved forwards from `from`, and only past no-ops.

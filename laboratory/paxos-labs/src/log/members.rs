@@ -289,7 +289,7 @@ fn run_voters_cases(rules: &Rules, cases: &mut Cases, slots: &[SlotState], alpha
     let mut votes = BTreeMap::new();
     let mut chosen = BTreeMap::new();
     let mut descriptions = Vec::new();
-    for (slot, slot_state) in Slot(0).onwards().zip(slots) {
+    for (slot, slot_state) in Slot(0).and_later().zip(slots) {
         let (Voted(voters) | Learned(voters)) = *slot_state else { continue };
         let is_learned = matches!(slot_state, Learned(_));
 
@@ -311,7 +311,7 @@ fn run_voters_cases(rules: &Rules, cases: &mut Cases, slots: &[SlotState], alpha
         }
     }
 
-    let first_hole = Slot(0).onwards().find(|slot| !chosen.contains_key(slot)).unwrap_or(Slot::END);
+    let first_hole = Slot(0).and_later().find(|slot| !chosen.contains_key(slot)).unwrap_or(Slot::END);
     let log = Log { first_voters: NodeSet::first(3), votes: &votes, chosen: &chosen, first_hole };
     let log_description = shorten_to_rows(&join_or(descriptions.iter(), ", ", "has an empty log"), 2);
 

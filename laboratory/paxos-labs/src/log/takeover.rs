@@ -135,7 +135,7 @@ fn check_no_invented_values(from: Slot, promises: &[Promise], values: &BTreeMap<
 /// Checks that the proposals fill consecutive slots, starting at `from`.
 fn check_no_holes(from: Slot, values: &BTreeMap<Slot, Entry>) -> Finding {
     let (hole, (later_slot, value)) =
-        from.onwards().zip(values.range(from..)).find(|(slot, (proposed_slot, _))| slot != *proposed_slot)?;
+        from.and_later().zip(values.range(from..)).find(|(slot, (proposed_slot, _))| slot != *proposed_slot)?;
     Some((Stall, format!("left {hole} empty, but proposed {} in {later_slot}", describe_value(value))))
 }
 

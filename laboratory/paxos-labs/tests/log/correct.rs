@@ -104,7 +104,7 @@ fn fetches_everything(rules: Rules) -> Rules {
     rules.deliver(
         |_, _, below| (0..below.0).rev().map(Slot).collect(),
         |log| {
-            let slot = log.next.onwards().find(|slot| log.chosen().get(slot) != Some(&Entry::Noop))?;
+            let slot = log.next.and_later().find(|slot| log.chosen().get(slot) != Some(&Entry::Noop))?;
             let Entry::Command(command) = *log.chosen().get(&slot)? else { return None };
             log.next = slot.next();
             Some((slot, command))

@@ -99,7 +99,7 @@ fn buggy_answers() -> Vec<(&'static str, Rules)> {
         (
             "takeover: fills a thousand slots",
             with_rule!(take_over: move |from, promises| {
-                from.onwards().take(1_000).map(|slot| (slot, Entry::Noop)).chain(take_over(from, promises)).collect()
+                from.and_later().take(1_000).map(|slot| (slot, Entry::Noop)).chain(take_over(from, promises)).collect()
             }),
         ),
         ("members: α is one too large", with_rule!(voters: move |slot, log, alpha| voters(slot, log, alpha + 1))),

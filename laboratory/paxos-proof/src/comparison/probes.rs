@@ -202,7 +202,7 @@ impl<V: Value> Probe<V> {
 
     pub(super) fn shared_slots_move_below(&mut self, out: &mut Effects<V>) {
         self.shared_slots.move_below(self.a, &mut self.log, |first, votes| {
-            let values = || first.onwards().zip(votes.iter().map(|vote| vote.value.clone()));
+            let values = || first.and_later().zip(votes.iter().map(|vote| vote.value.clone()));
             out.records.extend(values().map(|(slot, value)| Record::Learned(slot, value)));
             out.outputs.extend(values().map(|(slot, value)| Output::Chosen { slot, value }));
         });

@@ -93,7 +93,7 @@ const RULES_TESTED_BY_STEPS: &str = "BTreeMap.clear BTreeMap.keys BTreeMap.remov
     Vec.collect Vec.extend Vec::new";
 
 /// Rules that only return a *handle*, an opaque placeholder. The behaviour lies in the rules that receive it.
-const HANDLE_RULES: &str = "Effects.outputs Effects.records Effects::new FirstOfList.onwards NodeId";
+const HANDLE_RULES: &str = "Effects.outputs Effects.records Effects::new FirstOfList.and_later NodeId";
 
 /// Rules for the built-in functions of `claims/` and `invariants/`, which have no compiled counterpart.
 const PROOF_ONLY_RULES: &str = "all exists implies ever note Quorum1.contains Quorum2.contains SLOT";

@@ -47,7 +47,7 @@ fn items_that_change_the_meaning_of_names_are_rejected_in_every_file() {
 #[test]
 fn interpreter_rules_for_multi_paxos_cannot_hide_code() {
     // The start of the closure that the learner's log passes to `move_below`.
-    let closure_start = "let values = || first.onwards()";
+    let closure_start = "let values = || first.and_later()";
 
     for (protocol, file, old, new, expected_error) in [
         // The real closure runs once for each batch of values, and possibly not at all.
@@ -55,21 +55,21 @@ fn interpreter_rules_for_multi_paxos_cannot_hide_code() {
             "learner",
             LOG,
             closure_start,
-            "self.end = end; let values = || first.onwards()",
+            "self.end = end; let values = || first.and_later()",
             "modifying state in the closure",
         ),
         (
             "learner",
             LOG,
             closure_start,
-            "out.emit(Output::Chosen { slot: end, value: Entry::Noop }); let values = || first.onwards()",
+            "out.emit(Output::Chosen { slot: end, value: Entry::Noop }); let values = || first.and_later()",
             "this effect in the closure",
         ),
         (
             "learner",
             LOG,
             closure_start,
-            "let slots = &mut first.onwards(); let values = || first.onwards()",
+            "let slots = &mut first.and_later(); let values = || first.and_later()",
             "a mutable reference to",
         ),
         // The prover reads only the signatures in `transfers.rs`, so they must not let a function modify the log or

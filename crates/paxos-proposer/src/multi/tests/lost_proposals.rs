@@ -92,7 +92,7 @@ fn proposal_with_all_votes_is_not_retransmitted() {
     }
 }
 
-/// A *thrifty* leader sends its proposals to only a quorum, so the acceptor that it has spared needs all of them.
+/// A *thrifty* leader sends its proposals to only a quorum, so the acceptor that it has skipped needs all of them.
 #[test]
 fn stalled_thrifty_leader_retransmits_every_proposal() {
     let mut proposer = new_leader(WINDOW);

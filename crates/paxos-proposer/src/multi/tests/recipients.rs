@@ -1,5 +1,5 @@
 //! Tests which nodes receive which proposals, covering learners, batches, thrifty leaders and membership changes. A
-//! *thrifty* leader sends its proposals to only a quorum, and *spares* the other acceptors.
+//! *thrifty* leader sends its proposals to only a quorum, and *skips* the other acceptors.
 
 use paxos_messages::multi::Proposals;
 

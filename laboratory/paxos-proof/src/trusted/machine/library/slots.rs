@@ -45,7 +45,7 @@ pub(super) const RULES: &[(&str, Rule)] = &[
     ("ItemsOfList.map(_)", |machine, call| {
         Ok(wrap_items(map_items(machine, call, &unwrap_items(&call.arguments[0])?)?))
     }),
-    ("FirstOfList.onwards()", |_, _| Ok(Value::Handle("SlotsOfList", [].into()))),
+    ("FirstOfList.and_later()", |_, _| Ok(Value::Handle("SlotsOfList", [].into()))),
     ("SlotsOfList.zip(_)", |_, call| Ok(wrap_items(unwrap_items(&call.arguments[1])?.entries()?))),
 ];
 
