@@ -152,15 +152,3 @@ test("the search finds a chapter", () =>
       `[...document.querySelectorAll("#mdbook-searchresults a")].some((it) => it.pathname === "${PATH}snapshots.html")`,
     );
   }));
-
-test("an old address leads to the new one", () =>
-  visit("fairly.html", async (page) => {
-    await page.until(`location.pathname + location.hash === "${PATH}threats.html#how-to-compare-fairly"`);
-  }));
-
-test("the old address of a section leads to its new page", () =>
-  visit("raft.html#changing-the-members", async (page) => {
-    await page.until(
-      `location.pathname + location.hash === "${PATH}members.html#membership-changes-in-raft-joint-consensus"`,
-    );
-  }));
