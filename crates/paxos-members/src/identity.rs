@@ -1,15 +1,22 @@
 //! Checks that a replica runs with the same initial members as its own records and as its peers.
 //!
 //! A vote that was cast among three nodes is no vote among five, so a replica with other initial members or quorums can
-//! help to choose a second value. A restarted replica compares its settings with those in its records. A new one has no
-//! records, so if the membership can change, it compares them with its peers' instead. Until a peer has confirmed them,
-//! the replica ignores that peer's other messages.
+//! help to choose a second value. A restarted replica compares its settings with those in its records. A *new* replica,
+//! one that has never promised or learned anything, exchanges `Hello` with its peers instead:
+//!
+//! 1. **It ignores a peer until that peer has confirmed its settings**, and doesn't campaign until a quorum has. A
+//!    replica with the wrong settings therefore stays new, and compares them again at each start.
+//! 2. **Only a new replica panics if the settings differ.** Any other replica has worked with peers that share its
+//!    settings, so it ignores the one that doesn't.
+//!
+//! A restarted replica sends `Hello` only to a peer that has reported other settings, because version 0.12.2 can't
+//! decode the message.
 //!
 //! Neither check runs unless the driver has replayed the replica's [identity](paxos_process::Process::identity). Real
 //! nodes don't, because their store and their handshake make the same comparisons.
 
-use alloc::string::ToString;
-use core::fmt;
+use alloc::{collections::BTreeMap, string::ToString};
+use core::{fmt, mem};
 
 use paxos_messages::multi::Hello;
 use paxos_process::{NodeId, NodeSet};
@@ -47,17 +54,27 @@ impl fmt::Display for Identity {
     }
 }
 
-/// What a replica has compared its [`Identity`] with.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct IdentityCheck {
+/// What a replica has compared its [`Identity`] with. `M` is the type of the protocol's messages.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct IdentityCheck<M> {
     is_recorded: bool,
-    /// The nodes that are known to have this replica's settings, or `None` if it doesn't ask its peers.
-    confirmed: Option<NodeSet>,
+    /// The nodes that must confirm this replica's settings before it handles their messages.
+    unconfirmed: NodeSet,
+    /// The latest message from each unconfirmed node. A message can overtake a `Hello`, and dropping it could delay the
+    /// first election by a whole timeout.
+    deferred: BTreeMap<NodeId, M>,
+    /// Whether an election is waiting for a quorum to confirm the settings.
+    is_campaign_deferred: bool,
 }
 
-impl IdentityCheck {
+impl<M> IdentityCheck<M> {
     /// The state of a replica that hasn't replayed its identity.
-    pub const OFF: Self = Self { is_recorded: false, confirmed: None };
+    pub const OFF: Self = Self {
+        is_recorded: false,
+        unconfirmed: NodeSet::EMPTY,
+        deferred: BTreeMap::new(),
+        is_campaign_deferred: false,
+    };
 
     /// Whether the replica's identity is among its records.
     #[must_use]
@@ -74,49 +91,81 @@ impl IdentityCheck {
         assert!(
             own.to_string() == stored,
             "these records were written by `{stored}`, but this replica is `{own}`\n\
-             help: give each node its own records, and always create it with the cluster's initial members and quorums, \
-             even after a membership change\n\
+             help: restart each node from the log that it has written, and always create it with the cluster's initial \
+             members and quorums, even after a membership change\n\
              help: if the stored settings are wrong, or to make a cluster changeable, see \"Changing the stored \
              identity\" in docs/src/bare-replica.md\n\
-             note: restarting with other settings cannot reconfigure a cluster, because two values could be chosen"
+             note: two values could be chosen if a node that has run before starts as a new one, or if a cluster is \
+             reconfigured by restarting it with other settings"
         );
         self.is_recorded = true;
     }
 
-    /// Starts the comparison with the peers. Call this if the replica starts without any promises or votes.
-    pub const fn start_as_new(&mut self, own: &Identity) {
-        if self.is_recorded && own.is_changeable {
-            self.confirmed = Some(NodeSet::only(own.node));
+    /// Starts the comparison with the peers. Call this if the replica `own_id` is new when it starts.
+    pub const fn start_as_new(&mut self, own_id: NodeId) {
+        if self.is_recorded {
+            let all_nodes = NodeSet::first(NodeId::LIMIT - 1).with(NodeId(0));
+            self.unconfirmed = all_nodes.without(own_id);
         }
     }
 
-    /// Whether the replica must still ignore the messages of `node`.
+    /// The nodes whose messages the replica must not handle yet.
     #[inline]
     #[must_use]
-    pub const fn is_unconfirmed(&self, node: NodeId) -> bool {
-        matches!(self.confirmed, Some(confirmed) if !confirmed.contains(node))
+    pub const fn unconfirmed(&self) -> NodeSet {
+        self.unconfirmed
     }
 
-    /// Compares the identity of `peer` with the replica's `own`.
+    /// Keeps a message from an unconfirmed `peer` until its next `Hello`.
+    pub fn defer(&mut self, peer: NodeId, message: M) {
+        self.deferred.insert(peer, message);
+    }
+
+    /// Returns whether a new replica may start an election now. If not, the election is deferred.
+    pub fn try_campaign(&mut self, own: &Identity) -> bool {
+        let confirmed = own.quorums.members().difference(self.unconfirmed);
+        self.is_campaign_deferred = !own.quorums.is_phase1(confirmed);
+        !self.is_campaign_deferred
+    }
+
+    /// Returns whether an election was deferred, and forgets it.
+    pub fn take_deferred_campaign(&mut self) -> bool {
+        mem::take(&mut self.is_campaign_deferred)
+    }
+
+    /// Compares the identity of `peer` with the replica's `own`. If they match, returns the message that was waiting
+    /// for this.
     ///
     /// # Panics
     ///
-    /// Panics if they differ, and the peer is either one of the replica's initial members or has been through a
-    /// membership change. Any other peer may be a new node with the wrong settings, which must not stop a correct one.
-    /// For the same reason, only a reply causes a panic.
-    pub fn on_hello(&mut self, own: &Identity, peer: NodeId, hello: &Hello) {
-        let Some(confirmed) = self.confirmed.as_mut().filter(|confirmed| !confirmed.contains(peer)) else { return };
+    /// Panics if they differ, the replica `is_new`, and the peer is either one of the replica's initial members or has
+    /// been through a membership change. Any other peer may be a new node with the wrong settings, which must not stop
+    /// a correct one. For the same reason, only a reply causes a panic.
+    pub fn on_hello(&mut self, own: &Identity, is_new: bool, peer: NodeId, hello: &Hello) -> Option<M> {
+        if !self.is_recorded {
+            return None;
+        }
 
+        let deferred_message = self.deferred.remove(&peer);
         let expected = Identity { node: peer, ..*own };
         if hello.identity == expected.to_string() {
-            confirmed.insert(peer);
-        } else if hello.is_reply && (hello.has_changed || own.quorums.members().contains(peer)) {
-            panic!(
-                "this replica is `{own}`, but its peer is `{}`\n\
-                 help: create every replica with the cluster's initial members and quorums, even if it joins later\n\
-                 help: if this replica's settings are wrong, correct them and start it again with an empty log",
-                hello.identity.escape_debug()
-            );
+            self.unconfirmed = self.unconfirmed.without(peer);
+            return deferred_message;
         }
+
+        let is_credible = hello.is_reply && (hello.has_changed || own.quorums.members().contains(peer));
+        assert!(
+            !(is_new && is_credible),
+            "this replica is `{own}`, but its peer is `{}`\n\
+             help: create every replica with the cluster's initial members and quorums, even if it joins later, and \
+             call `changeable` on all of them or on none\n\
+             help: if this replica's settings are wrong, correct them and remove only the `Identity` record from its \
+             log, as \"Changing the stored identity\" in docs/src/bare-replica.md shows. Keep the log, because it may \
+             record that this node has lost its disk\n\
+             help: if the peer's settings are wrong, stop the peer and restart this node from its log",
+            hello.identity.escape_debug()
+        );
+        self.unconfirmed.insert(peer);
+        None
     }
 }

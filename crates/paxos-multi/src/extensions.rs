@@ -6,6 +6,7 @@
 //! | `may_promise`, `defer_prepare` | `replica/leases.rs` |
 //! | `listens_to`, `may_propose`, `may_vote_for`, `may_count`, `notify_learned` | `replica/membership.rs` |
 //! | `is_recovering`, `retry_recovery`, `notify_elected` | `replica/recovery.rs` |
+//! | `may_trust`, `on_stranger`, `greet`, `try_campaign_with_identity` | `identity.rs` |
 //!
 //! The hooks in this file each involve several extensions and determine the order in which they run.
 
@@ -15,10 +16,13 @@ use paxos_process::{NodeId, Value};
 use crate::{Replica, replica::membership::Transition};
 
 impl<V: Value> Replica<V> {
-    /// Whether this node may open a ballot now. `try_campaign_under_leases` comes last because, if it returns false, it
-    /// also schedules an election for later.
+    /// Whether this node may open a ballot now. The `try_…` hooks come last because, if they return false, they also
+    /// schedule an election for later.
     pub(crate) fn try_campaign(&mut self) -> bool {
-        !self.is_recovering() && self.is_eligible_to_lead() && self.try_campaign_under_leases()
+        !self.is_recovering()
+            && self.is_eligible_to_lead()
+            && self.try_campaign_with_identity()
+            && self.try_campaign_under_leases()
     }
 
     /// Called when this node has voted for a proposal, which shows that `proposer` is alive.

@@ -6,9 +6,9 @@ use alloc::string::ToString;
 use paxos_members::{Changeable, Identity};
 use paxos_messages::{
     Slot,
-    multi::{Effects, Hello, Message, Record},
+    multi::{Effects, Event, Hello, Message, Record},
 };
-use paxos_process::{NodeId, NodeSet, Value};
+use paxos_process::{NodeId, NodeSet, Process, Value};
 
 use crate::Replica;
 
@@ -22,35 +22,70 @@ impl<V: Value> Replica<V> {
         Record::Identity(self.settings().to_string())
     }
 
-    /// If this node has never taken part in the log, asks its peers to confirm its settings.
+    /// Whether this node has never taken part in the log.
+    fn is_new(&self) -> bool {
+        self.acceptor.promised().is_none() && self.learner.learned() == Slot(0)
+    }
+
+    /// If this node is new, asks its peers to confirm its settings.
     pub(crate) fn start_identity_check(&mut self, out: &mut Effects<V>) {
-        if self.acceptor.promised().is_none() && self.learner.learned() == Slot(0) {
-            self.identity_check.start_as_new(&self.settings());
+        if self.is_new() {
+            self.identity_check.start_as_new(self.id);
             self.greet(self.others(), out);
         }
     }
 
-    /// Whether this node must ignore `message`, and ask its sender to confirm its settings instead.
+    /// Whether this node handles messages from `node`, as far as their settings are concerned.
     #[inline(always)]
-    pub(crate) const fn must_greet(&self, from: NodeId, message: &Message<V>) -> bool {
-        self.identity_check.is_unconfirmed(from) && !matches!(message, Message::Hello(_))
+    pub(crate) const fn may_trust(&self, node: NodeId) -> bool {
+        !self.identity_check.unconfirmed().contains(node)
+    }
+
+    /// Returns whether enough peers have confirmed this node's settings for it to start an election. If not, it tries
+    /// again at the next `Hello`.
+    pub(crate) fn try_campaign_with_identity(&mut self) -> bool {
+        !self.is_new() || self.identity_check.try_campaign(&self.settings())
+    }
+
+    /// Handles a message from a node that this one doesn't trust or doesn't listen to.
+    #[cold]
+    pub(crate) fn on_stranger(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
+        if from.0 >= NodeId::LIMIT {
+            return;
+        }
+
+        if let Message::Hello(hello) = &message {
+            self.on_hello(from, hello, out);
+        } else if !self.may_trust(from) {
+            self.identity_check.defer(from, message);
+            self.greet(NodeSet::only(from), out);
+        }
     }
 
     /// Sends `Hello` to those of `nodes` that have yet to confirm this node's settings.
     pub(crate) fn greet(&self, nodes: NodeSet, out: &mut Effects<V>) {
-        let recipients: NodeSet = nodes.iter().filter(|node| self.identity_check.is_unconfirmed(*node)).collect();
+        let recipients = nodes.intersection(self.identity_check.unconfirmed());
         if !recipients.is_empty() {
             let hello = self.settings().hello(self.configuration(), /* is_reply */ false);
             out.send(recipients, Message::Hello(hello));
         }
     }
 
-    /// Compares the sender's settings with this node's, and replies if the sender has asked for them.
+    /// Compares the sender's settings with this node's, replies if the sender has asked for them, and resumes whatever
+    /// was waiting for the comparison.
+    #[cold]
     pub(crate) fn on_hello(&mut self, from: NodeId, hello: &Hello, out: &mut Effects<V>) {
-        self.identity_check.on_hello(&self.settings(), from, hello);
+        let deferred_message = self.identity_check.on_hello(&self.settings(), self.is_new(), from, hello);
         if !hello.is_reply {
             let reply = self.settings().hello(self.configuration(), /* is_reply */ true);
             out.send(NodeSet::only(from), Message::Hello(reply));
+        }
+
+        if let Some(message) = deferred_message {
+            self.step(Event::Receive { from, message }, out);
+        }
+        if self.identity_check.take_deferred_campaign() && self.is_new() {
+            self.campaign(out);
         }
     }
 }

@@ -54,7 +54,7 @@ pub struct Replica<V> {
     pub(crate) followed: leases::FollowedBallot,
     /// What this node has compared its initial members with.
     #[cfg_attr(feature = "serde", serde(skip))]
-    pub(crate) identity_check: IdentityCheck,
+    pub(crate) identity_check: IdentityCheck<Message<V>>,
     pub(crate) options: Options,
     /// Whether this node, as the leader, sends its proposals only to a quorum.
     pub(crate) thrifty: thrifty::Thrifty,
@@ -203,9 +203,10 @@ impl<V: Value> Process for Replica<V> {
     fn step(&mut self, event: Event<V>, out: &mut Effects<V>) {
         match event {
             Event::Start => self.on_start(out),
-            Event::Receive { from, message } if self.must_greet(from, &message) => self.greet(NodeSet::only(from), out),
-            Event::Receive { from, message } if self.listens_to(from) => self.handle_message(from, message, out),
-            Event::Receive { .. } => {}
+            Event::Receive { from, message } if self.listens_to(from) && self.may_trust(from) => {
+                self.handle_message(from, message, out)
+            }
+            Event::Receive { from, message } => self.on_stranger(from, message, out),
             Event::Timeout(timer) => self.handle_timeout(timer, out),
             Event::Request(request) => self.handle_request(request, out),
         }

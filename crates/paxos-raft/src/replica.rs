@@ -48,7 +48,7 @@ pub struct Replica<V> {
     pub(crate) members: membership::Members<V>,
     /// What this node has compared its initial members with.
     #[cfg_attr(feature = "serde", serde(skip))]
-    pub(crate) identity_check: IdentityCheck,
+    pub(crate) identity_check: IdentityCheck<Message<V>>,
     pub(crate) options: Options,
     /// Raft's `currentTerm`: the highest term that this node has seen.
     pub(crate) term: Term,
@@ -223,15 +223,14 @@ impl<V: Value> Process for Replica<V> {
     fn step(&mut self, event: Event<V>, out: &mut Effects<V>) {
         match event {
             Event::Start => self.on_start(out),
-            Event::Receive { from, message } if self.must_greet(from, &message) => self.greet(NodeSet::only(from), out),
-            Event::Receive { from, message } if self.listens_to(from) => {
+            Event::Receive { from, message } if self.listens_to(from) && self.may_trust(from) => {
                 self.check_leader_completeness(&message);
                 if !self.try_reply_early(from, &message, out) {
                     self.handle_message(from, message, out);
                     self.handle_early_messages(out);
                 }
             }
-            Event::Receive { .. } => {}
+            Event::Receive { from, message } => self.on_stranger(from, message, out),
             Event::Timeout(timer) => self.handle_timeout(timer, out),
             Event::Request(request) => self.handle_request(request, out),
         }

@@ -3,8 +3,8 @@
 use alloc::string::String;
 use core::fmt;
 
-/// "These are my settings." A new replica on a `Driver` sends this if the membership can change, because it may have
-/// been given the cluster's current members instead of its initial ones.
+/// "These are my settings." A new replica on a `Driver` sends this before it listens to a peer, because it may have
+/// been given other settings than the rest of the cluster, such as the current members instead of the initial ones.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Hello {

@@ -161,7 +161,9 @@ impl<V: Value> Replica<V> {
     /// doesn't vote until every other member has replied (see [`Recovery`]). `incarnation` must be a number that this
     /// node hasn't used before, such as a random number. Each restart during recovery increments it.
     ///
-    /// The replica has the same tuning as one from [`new`](Self::new).
+    /// This replaces only [`new`](Self::new), and gives the same tuning. Pass it the same arguments, and keep any calls
+    /// that follow it, such as [`changeable`](Self::changeable). The recovery has finished once the node's
+    /// [`acceptor`](Self::acceptor) no longer [`is_recovering`](Acceptor::is_recovering).
     #[must_use]
     pub fn without_memory(id: NodeId, quorums: Quorums, options: Options, incarnation: u64) -> Self {
         let status = Status::recovering(incarnation.wrapping_sub(1)); // `start_recovery` adds one
