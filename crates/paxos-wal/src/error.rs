@@ -123,8 +123,10 @@ impl fmt::Display for WalError {
             Self::Exists { directory } => write!(
                 f,
                 "cannot create a log in {}, because it already contains one\n\
-                 help: restart a node that has run before with `open` instead of `create`, and give a new node a \
-                 directory of its own",
+                 help: restart a node that has run before with `open` instead of `create`, and give a node that \
+                 has never run a directory of its own\n\
+                 help: if this log replaces a lost one and `open` finds no records, start the node's recovery again. An \
+                 ordinary start would treat the node as new, although it has forgotten its votes",
                 directory.display()
             ),
             Self::Corrupt { file, offset, damage } => {
