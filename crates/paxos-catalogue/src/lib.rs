@@ -409,12 +409,13 @@ mod tests {
 
     #[test]
     fn a_header_records_every_shipped_tuning_option() {
+        let node_tuning = Tuning::SHIPPED.with_measured_lag();
         for (protocol, unsupported_option) in [(Protocol::Raft.script_name(), "asks_again"), ("kv", "early_answers")] {
             let mut header = paxos_run::Header::<()>::new(protocol, 3).unwrap();
-            header.options.extend(options_for(protocol, Tuning::SHIPPED));
+            header.options.extend(options_for(protocol, node_tuning));
 
             let unsupported_options = [unsupported_option, "cumulative_replies"];
-            let expected = Tuning::SHIPPED.names().filter(|name| !unsupported_options.contains(name));
+            let expected = node_tuning.names().filter(|name| !unsupported_options.contains(name));
             assert!(tuning(&header).names().eq(expected), "{protocol}");
             assert_eq!(Options::of(&header), Ok(Options::default()));
         }

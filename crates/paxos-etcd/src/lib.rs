@@ -25,7 +25,10 @@ use tempfile as _;
 use std::process::ExitCode;
 
 use paxos_coordination::{Member, Store};
-use paxos_multi::Replica;
+use paxos_multi::{
+    Replica,
+    messages::{Tunable as _, Tuning},
+};
 use paxos_server::{ending, etcd::Commands, tools::command_line};
 
 mod allocator;
@@ -72,6 +75,8 @@ pub fn run(command: Commands) -> anyhow::Result<ExitCode> {
                 |id, quorums, options, keeps_history, progress_interval| -> Member {
                     let replica =
                         Replica::new(id, quorums, options.log).thrifty(options.thrifty).leased(options.leases);
+                    // `paxos-server` measures each node's lag before a membership change.
+                    let replica = replica.tuned(Tuning::SHIPPED.with_measured_lag());
                     Member::new(replica, options.store, keeps_history).reporting_every(progress_interval)
                 },
                 server::start,

@@ -18,8 +18,9 @@ pub struct Tuning {
     /// command that it has missed.
     pub short_waits: bool,
     /// The caller measures whether a node lags too far behind for a membership change, instead of the process
-    /// estimating this from the number of slots. A real node measures the lag as a time. Without `catch_up_first`, the
-    /// caller also makes this decision for a leadership transfer.
+    /// estimating this from the number of slots. Without `catch_up_first`, the caller also makes this decision for a
+    /// leadership transfer. This describes the caller, so it isn't part of [`SHIPPED`](Self::SHIPPED): see
+    /// [`with_measured_lag`](Self::with_measured_lag).
     pub measured: bool,
     /// A key-value store takes a snapshot when its state has shrunk by a quarter, and completes it even if no more
     /// writes arrive.
@@ -68,7 +69,7 @@ impl Tuning {
         receipts: true,
         early_answers: true,
         short_waits: true,
-        measured: true,
+        measured: false,
         shrinking: true,
         catch_up_first: true,
         backs_off: true,
@@ -77,6 +78,14 @@ impl Tuning {
         tolerates_delays: true,
         cumulative_replies: true,
     };
+
+    /// Enables [`measured`](Self::measured). Call this only if you check each node's lag before you request a
+    /// membership change, as a real node does. `Driver` doesn't. A change that depends on a lagging node stalls the log
+    /// until that node has caught up.
+    #[must_use]
+    pub const fn with_measured_lag(self) -> Self {
+        Self { measured: true, ..self }
+    }
 
     /// Creates a tuning that enables the options with these [names](Self::names), ignoring unknown names.
     #[must_use]

@@ -198,8 +198,10 @@ struct Launcher<'a> {
 impl Visitor<String> for Launcher<'_> {
     type Output = Result<Outcome, String>;
 
+    /// The tuning of a real node. The service's own estimate of the lag would reject a distant node in a busy cluster,
+    /// which a real node accepts.
     fn tuning(&self) -> Tuning {
-        Tuning::SHIPPED
+        Tuning::SHIPPED.with_measured_lag()
     }
 
     fn store<P: StoreNode>(self, make: impl Make<P>) -> Self::Output {

@@ -119,7 +119,7 @@ impl Visitor<String> for ReplicaBuilder<'_> {
     type Output = Box<dyn Replica>;
 
     fn tuning(&self) -> Tuning {
-        Tuning::SHIPPED
+        Tuning::SHIPPED.with_measured_lag()
     }
 
     fn store<R: StoreNode>(self, make: impl Make<R>) -> Self::Output {

@@ -11,10 +11,9 @@ use crate::{Batch, Reply, State};
 impl<R: Log + Changeable, S: State> Service<R, S> {
     /// Allows clients to change the membership. The replica must also be made changeable, using [`Batch::CHANGES`].
     ///
-    /// By default, the service counts every node that responds as ready to vote, and leaves it to the driver to
-    /// measure how far each one lags. If your driver doesn't, turn
-    /// [`Tuning::measured`](crate::Tuning::measured) off. Otherwise a change that depends on a lagging node can stall
-    /// the log until that node has caught up.
+    /// The service rejects a change that depends on a node that is more than 1,024 slots behind, because the log would
+    /// stall until that node has caught up. A driver that measures the lag itself can turn this check off with
+    /// [`Tuning::with_measured_lag`](crate::Tuning::with_measured_lag).
     #[must_use]
     pub fn changeable(self) -> Self {
         Self { membership_reporter: Some(Opaque(R::report)), ..self }

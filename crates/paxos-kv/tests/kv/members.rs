@@ -15,6 +15,7 @@ use crate::scripted::{ScriptedReplica, TestNode};
 #[test]
 fn a_lagging_voter_blocks_the_change_unless_the_driver_measures_lag() {
     let mut node = TestNode::leader(Options::default());
+    node.service = node.service.tuned(Tuning::SHIPPED); // as after `Service::new`
     let new_members = "members 1: n1 n3".parse().unwrap();
     let change = Ask::Change(Box::new(new_members));
     node.service = node.service.changeable();
@@ -23,7 +24,7 @@ fn a_lagging_voter_blocks_the_change_unless_the_driver_measures_lag() {
     let lagging_voters = NodeSet::only(NodeId(3));
     assert_eq!(node.take_responses(), [(1, Reply::Objection(Objection::NoQuorum(lagging_voters)))]);
 
-    node.service = node.service.tuned(Tuning::named(&["measured"]));
+    node.service = node.service.tuned(Tuning::SHIPPED.with_measured_lag());
     node.client_request(2, change);
     assert_eq!(node.take_proposals().len(), 1);
 }

@@ -33,7 +33,7 @@ fn a_new_service_leaves_the_tuning_of_its_replica_alone() {
     assert!(service.without_memory(INCARNATION) == Some(expected));
 }
 
-/// Enabling an option before the disk loss must give the same node as enabling it afterwards. `Tuning::SHIPPED` lists
+/// Enabling an option before the disk loss must give the same node as enabling it afterwards. A real node enables
 /// every option, so the test also covers those that are added later.
 #[test]
 fn a_service_and_its_replica_keep_every_tuning_option_after_disk_loss() {
@@ -42,7 +42,7 @@ fn a_service_and_its_replica_keep_every_tuning_option_after_disk_loss() {
         .tuned(Tuning::NONE);
     let untuned = service.without_memory(INCARNATION).unwrap();
 
-    for option in Tuning::SHIPPED.names() {
+    for option in Tuning::SHIPPED.with_measured_lag().names() {
         let tuning = Tuning::named(&[option]);
         let tuned = service.clone().tuned(tuning).without_memory(INCARNATION).unwrap();
         assert!(tuned == untuned.clone().tuned(tuning), "{option} is lost");

@@ -29,9 +29,8 @@ impl LagCheck {
 
 impl<V: Value> Replica<V> {
     /// Declares that the driver measures each node's lag itself, and only requests transfers to nodes that are keeping
-    /// up. This is the default, unless a tuning has turned [`measured`](paxos_messages::Tuning::measured) off. In that
-    /// case, the leader ignores a transfer to a node whose reported progress is more than 1,024 slots behind, which is
-    /// always true of a distant node in a busy cluster. This call has no effect with
+    /// up. Otherwise, the leader ignores a transfer to a node whose reported progress is more than 1,024 slots behind,
+    /// which is always true of a distant node in a busy cluster. This call has no effect with
     /// [`catch_up_first`](paxos_messages::Tuning::catch_up_first).
     #[must_use]
     pub const fn measured(mut self) -> Self {

@@ -62,13 +62,15 @@ impl Host {
     }
 }
 
+/// The optimisations that a real node enables. Its `Monitor` measures each node's lag before a membership change.
+pub(super) const NODE_TUNING: Tuning = Tuning::SHIPPED.with_measured_lag();
+
 /// The protocol catalogue calls this visitor with the store for the selected protocol.
 impl Visitor<String> for Host {
     type Output = Result<(), NodeError>;
 
-    /// Selects the optimisations that a real node enables.
     fn tuning(&self) -> Tuning {
-        Tuning::SHIPPED
+        NODE_TUNING
     }
 
     fn store<R: StoreNode>(self, make_process: impl Make<R>) -> Self::Output {
