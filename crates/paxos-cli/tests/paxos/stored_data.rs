@@ -14,11 +14,12 @@ use crate::{
 const STORED_FILES_PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stored");
 
 /// Each format version, with the protocols whose format was introduced or changed in it.
-const FORMAT_VERSIONS: [(&str, &[&str]); 4] = [
+const FORMAT_VERSIONS: [(&str, &[&str]); 5] = [
     ("v1", &["multi", "raft", "basic", "fast", "cas"]),
     ("v2", &["multi", "raft"]),
     ("v3", &[]),
     ("v4", &["multi", "raft", "basic", "fast", "cas", "epaxos"]),
+    ("v5", &[]), // `paxos-server` tests these files, which need its libraries
 ];
 
 /// Copies a cluster's directory and assigns free local ports to its nodes.

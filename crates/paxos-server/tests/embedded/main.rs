@@ -15,6 +15,7 @@ mod jobs;
 mod leases;
 mod old_copies;
 mod other_clusters;
+mod stored_data;
 mod tls;
 mod versions;
 
