@@ -21,6 +21,9 @@ use crate::wire::Reader;
 const VARIANT_INDEX_BYTES: u8 = 4;
 
 /// A type's fields in order, with nested structs and tuples flattened.
+///
+/// This is a stored format. Data directories and backups contain it, and nodes send it to peers and clients, so its
+/// encoding and that of the types in it must not change. The `stored_data` tests of `paxos-server` pin the bytes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Layout {
     fields: Vec<Field>,

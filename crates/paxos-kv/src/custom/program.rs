@@ -12,13 +12,13 @@ use crate::{Ask, Query};
 /// The versions of a state machine that a program contains, and the layouts of their types. The default value stands
 /// for a program whose library is too old to report this information, and counts as version 1.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(from = "EncodedProgram", into = "EncodedProgram")]
+#[serde(try_from = "EncodedProgram", into = "EncodedProgram")]
 pub struct Program {
     /// The layouts of the types, by version.
     pub(super) types: BTreeMap<u32, Types>,
 }
 
-/// The layouts of one version's types.
+/// The layouts of one version's types. Like [`Layout`], this is a stored format.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Types<L = Layout> {
     pub(super) state: L,
@@ -128,12 +128,19 @@ impl From<Program> for EncodedProgram {
     }
 }
 
-impl From<EncodedProgram> for Program {
-    fn from(EncodedProgram(mut outlines): EncodedProgram) -> Self {
-        let carrier = outlines.remove(&LAYOUTS_KEY);
-        let layouts = carrier.and_then(|carrier| decode_long(&carrier.state.carried_bytes()?).ok());
-        let from_outlines = || outlines.iter().map(|(version, types)| (*version, types.convert())).collect();
-        Self { types: layouts.unwrap_or_else(from_outlines) }
+/// Uses the outlines only if the program carries no layouts. They detect fewer edits, so they are no substitute for
+/// layouts that can't be decoded.
+impl TryFrom<EncodedProgram> for Program {
+    type Error = &'static str;
+
+    fn try_from(EncodedProgram(mut outlines): EncodedProgram) -> Result<Self, Self::Error> {
+        let Some(carrier) = outlines.remove(&LAYOUTS_KEY) else {
+            return Ok(Self { types: outlines.iter().map(|(version, types)| (*version, types.convert())).collect() });
+        };
+
+        let bytes = carrier.state.carried_bytes().ok_or(INVALID_LAYOUTS_ERROR)?;
+        let types: BTreeMap<u32, Types> = decode_long(&bytes).map_err(|_| INVALID_LAYOUTS_ERROR)?;
+        if types.keys().eq(outlines.keys()) { Ok(Self { types }) } else { Err(INVALID_LAYOUTS_ERROR) }
     }
 }
 
@@ -163,6 +170,7 @@ const LAYOUTS_KEY: u32 = 0;
 /// A program must fit in a 1 MiB response, so one that would be longer than this is reduced to its outlines.
 const MAX_ENCODED_BYTES: usize = 1_000_000;
 
+const INVALID_LAYOUTS_ERROR: &str = "the layouts of the state machine's types cannot be decoded";
 const APPEND_VARIANTS_HINT: &str =
     "Leave the existing fields and variants as they are, and add new variants at the end of the enum";
 pub(super) const RAISE_VERSION_HINT: &str =

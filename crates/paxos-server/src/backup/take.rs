@@ -157,7 +157,8 @@ impl Draft {
         let replay_log = if summary.protocol == Protocol::Raft { replay::<RaftRecord> } else { replay::<MultiRecord> };
 
         let mut view = replay_log(directory, identity.node)?;
-        view.content.program = programs::last_program(directory, identity.node);
+        view.content.program = programs::last_program(directory, identity.node)
+            .map_err(|error| BackupError::Read(directory.join(programs::PROGRAMS_FILE), error))?;
         view.is_behind |= OldCopy::check(directory).is_err(); // whether the data is known to have been rolled back
         Self::from_log_view(summary, view, Origin::Directory, scope)
     }

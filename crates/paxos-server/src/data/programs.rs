@@ -16,10 +16,19 @@ use paxos_process::NodeId;
 /// The last known program of each node.
 pub(crate) type Programs = BTreeMap<NodeId, Program>;
 
-/// Loads the stored programs. A missing or invalid file counts as empty, which only means that the node knows less
-/// until its peers have replied.
-pub(crate) fn load_programs(file: &Path) -> Programs {
-    fs::read(file).ok().and_then(|bytes| decode_long(&bytes).ok()).unwrap_or_default()
+/// Loads the stored programs. A missing file counts as empty. An invalid one is an error of the kind `InvalidData`,
+/// because ignoring it would let a program with edited types misread the data.
+pub(crate) fn load_programs(file: &Path) -> io::Result<Programs> {
+    let bytes = match fs::read(file) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Programs::new()),
+        result => result?,
+    };
+
+    decode_long(&bytes).map_err(|_| {
+        let message = "the file is damaged, so this program's types cannot be compared with those that wrote the data\n\
+                       help: make sure that this is the program that the node last ran, and then delete the file";
+        io::Error::new(io::ErrorKind::InvalidData, message)
+    })
 }
 
 /// Atomically replaces the file with `programs`.
@@ -32,8 +41,8 @@ pub(crate) fn save_programs(file: &Path, programs: &Programs) -> io::Result<()> 
 }
 
 /// Returns the program that `node` last ran with this data directory.
-pub(crate) fn last_program(data_dir: &Path, node: NodeId) -> Option<Program> {
-    load_programs(&data_dir.join(PROGRAMS_FILE)).remove(&node)
+pub(crate) fn last_program(data_dir: &Path, node: NodeId) -> io::Result<Option<Program>> {
+    Ok(load_programs(&data_dir.join(PROGRAMS_FILE))?.remove(&node))
 }
 
 /// Records that the restored data of `node` was written by `program`.

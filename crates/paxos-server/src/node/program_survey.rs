@@ -21,11 +21,12 @@ use std::{
     time::{Duration, Instant},
 };
 
-use paxos_kv::{Program, Reply, Survey};
+use paxos_codec::{DecodeError, decode};
+use paxos_kv::{Found, Program, Reply, Survey};
 use paxos_node::{Address, Client, Key, Roster, Stats};
 use paxos_process::{NodeId, NodeSet};
 use tokio::sync::oneshot;
-use tracing::{info, warn};
+use tracing::{error, info, warn};
 
 use crate::{
     NodeError,
@@ -47,8 +48,12 @@ pub(crate) struct ProgramSurvey {
     programs_file: PathBuf,
     /// The last known program of each node.
     programs: Programs,
+    /// The contents of the programs file.
+    saved_programs: Programs,
     /// For each peer, the number of the connection on which it last reported its program.
     surveyed_connections: BTreeMap<NodeId, u64>,
+    /// For each peer, the number of the last connection on which its program couldn't be decoded.
+    undecodable_connections: BTreeMap<NodeId, u64>,
     /// Set if the survey stops the node.
     failure: Arc<OnceLock<NodeError>>,
 }
@@ -81,7 +86,9 @@ impl ProgramSurvey {
         let programs_file = settings.data_dir.join(PROGRAMS_FILE);
         let peers = settings.peers.clone();
 
-        let mut programs = load_programs(&programs_file);
+        let mut saved_programs =
+            load_programs(&programs_file).map_err(|error| NodeError::from_read(&programs_file, &error))?;
+        let mut programs = saved_programs.clone();
         if has_records && let Some(conflict) = programs.get(&node).and_then(|previous| program.conflict(previous)) {
             return Err(NodeError::ForeignData(format!(
                 "this program is incompatible with the data of {node}: {conflict}\n\
@@ -101,6 +108,7 @@ impl ProgramSurvey {
             // Store the program before the log gets its first record, so that no data exists without it.
             save_programs(&programs_file, &programs)
                 .map_err(|error| NodeError::Disk(format!("cannot write {}: {error}", programs_file.display())))?;
+            saved_programs.clone_from(&programs);
         }
 
         let stored_members = settings.members_file.iter().flat_map(|file| file.peers.keys().copied()).collect();
@@ -114,7 +122,9 @@ impl ProgramSurvey {
             stored_members,
             programs_file,
             programs,
+            saved_programs,
             surveyed_connections: BTreeMap::new(),
+            undecodable_connections: BTreeMap::new(),
             failure: Arc::default(),
         }))
     }
@@ -144,7 +154,6 @@ impl ProgramSurvey {
         };
 
         let mut last_survey = None;
-        let mut saved_programs = load_programs(&self.programs_file);
         let mut logged_version = 1; // the first version isn't logged
         let mut delay = Duration::ZERO; // the first round starts immediately
         spawn("survey", move || {
@@ -179,8 +188,8 @@ impl ProgramSurvey {
                 }
 
                 // Save any changes to the programs, unless the survey has been stopped in the meantime.
-                if saved_programs != self.programs {
-                    saved_programs.clone_from(&self.programs);
+                if self.saved_programs != self.programs {
+                    self.saved_programs.clone_from(&self.programs);
                     if let Some(path) = &*shared_path.lock().expect("the lock is never poisoned") {
                         self.save(path);
                     }
@@ -227,22 +236,35 @@ impl ProgramSurvey {
     /// Queries each connected peer that hasn't reported its program on its current connection.
     fn query_peers(&mut self, roster: Option<&Roster>, stats: &Stats) {
         for (peer, connection) in connections(stats) {
-            if self.surveyed_connections.get(&peer) != Some(&connection)
-                && let Some(program) = self.fetch_program(peer, roster)
-            {
-                if let Some(conflict) = program.conflict(&self.programs[&self.node]) {
-                    warn!(target: "paxos::node", node = %self.node, "{peer} runs an incompatible program, in which \
-                                                                     {conflict}");
+            let has_replied = self.surveyed_connections.get(&peer) == Some(&connection)
+                || self.undecodable_connections.get(&peer) == Some(&connection);
+            if has_replied {
+                continue;
+            }
+
+            match self.fetch_program(peer, roster) {
+                Ok(Some(program)) => {
+                    if let Some(conflict) = program.conflict(&self.programs[&self.node]) {
+                        warn!(target: "paxos::node", node = %self.node, "{peer} runs an incompatible program, in which \
+                                                                         {conflict}");
+                    }
+                    self.surveyed_connections.insert(peer, connection);
+                    self.programs.insert(peer, program);
                 }
-                self.surveyed_connections.insert(peer, connection);
-                self.programs.insert(peer, program);
+                Ok(None) => {}
+                // One peer must not stop this node. It counts as silent instead, which holds back a version switch.
+                Err(error) => {
+                    error!(target: "paxos::node", node = %self.node, "{}", explain_undecodable(peer, &error));
+                    self.undecodable_connections.insert(peer, connection);
+                }
             }
         }
     }
 
     /// Asks `peer` at its current address which program it runs.
-    fn fetch_program(&self, peer: NodeId, roster: Option<&Roster>) -> Option<Program> {
-        let address = roster.map_or_else(|| self.peers.get(&peer).cloned(), |roster| roster.address(peer))?;
+    fn fetch_program(&self, peer: NodeId, roster: Option<&Roster>) -> Result<Option<Program>, DecodeError> {
+        let address = roster.map_or_else(|| self.peers.get(&peer).cloned(), |roster| roster.address(peer));
+        let Some(address) = address else { return Ok(None) };
         ask_for_program(peer, &address, &self.cluster, self.key.as_ref(), Instant::now() + REPLY_TIMEOUT)
     }
 
@@ -254,7 +276,7 @@ impl ProgramSurvey {
     }
 }
 
-/// Fails if `program` conflicts with that of any peer that responds in time.
+/// Fails if `program` conflicts with that of any peer that responds in time, or can't be compared with it.
 fn check_against_peers(settings: &Settings, program: &Program) -> Result<(), NodeError> {
     let node = settings.id;
     let (addresses, config) = settings.for_client();
@@ -263,6 +285,7 @@ fn check_against_peers(settings: &Settings, program: &Program) -> Result<(), Nod
     let fetch = |peer| ask_for_program(peer, &addresses[&peer], &config.cluster, config.key.as_ref(), deadline);
 
     for (peer, peer_program) in map_in_parallel(peers, fetch) {
+        let peer_program = peer_program.map_err(|error| NodeError::ForeignData(explain_undecodable(peer, &error)))?;
         if let Some(conflict) = peer_program.and_then(|peer_program| program.conflict(&peer_program)) {
             return Err(NodeError::ForeignData(format!(
                 "this program is incompatible with that of {peer}: {conflict}\n\
@@ -273,18 +296,29 @@ fn check_against_peers(settings: &Settings, program: &Program) -> Result<(), Nod
     Ok(())
 }
 
-/// Asks `peer` which program it runs.
+/// Asks `peer` which program it runs. Returns `None` if it doesn't respond with one.
 fn ask_for_program(
     peer: NodeId,
     address: &Address,
     cluster: &str,
     key: Option<&Key>,
     deadline: Instant,
-) -> Option<Program> {
+) -> Result<Option<Program>, DecodeError> {
     let connect = |address, deadline| Client::operate(address, cluster, key, deadline);
-    let mut client = address.reach(deadline, connect).ok().filter(|client| client.node() == peer)?;
+    let client = address.reach(deadline, connect).ok().filter(|client| client.node() == peer);
+    let Some(mut client) = client else { return Ok(None) };
 
-    unpack(&client.ask(&WireRequest::from(Question::Program), deadline).ok()?).ok()?
+    match client.ask(&WireRequest::from(Question::Program), deadline) {
+        Ok(Reply::Found(Found::Value(Some(bytes)))) => decode(bytes.as_slice()),
+        _ => Ok(None),
+    }
+}
+
+fn explain_undecodable(peer: NodeId, error: &DecodeError) -> String {
+    format!(
+        "cannot compare this program's types with those of {peer}: {error}\n\
+         help: run the same program on both nodes"
+    )
 }
 
 /// Returns each connected peer with the number of its connection.

@@ -1,6 +1,6 @@
 //! The error type for a node that fails to start or has stopped.
 
-use std::{error::Error, fmt, io, net::SocketAddr};
+use std::{error::Error, fmt, io, net::SocketAddr, path::Path};
 
 use paxos_node::{OldCopy, StoreError, WalError};
 
@@ -59,6 +59,12 @@ impl NodeError {
 
     pub(crate) fn disk(error: anyhow::Error) -> Self {
         Self::Disk(format!("{error:#}"))
+    }
+
+    /// Classifies an error from reading one of the small files in the data directory.
+    pub(crate) fn from_read(file: &Path, error: &io::Error) -> Self {
+        let variant = if error.kind() == io::ErrorKind::InvalidData { Self::DamagedData } else { Self::Disk };
+        variant(format!("cannot read {}: {error}", file.display()))
     }
 
     /// Classifies an error from opening the node's log.

@@ -8,14 +8,19 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use paxos_codec::decode;
+use paxos_codec::{decode, encode_long};
+use paxos_kv::Program;
 use paxos_multi::{Driver, members::Commands};
 use paxos_process::{NodeId, NodeSet, Process};
 use paxos_quorums::Quorums;
-use paxos_server::{Config, NodeError, Protocol, Replicated, Start, StateMachine};
+use paxos_server::{
+    Config, NodeError, Protocol, Replicated, Start, StateMachine,
+    backup::{Backup, BackupError},
+};
 use paxos_testbed::write_private;
 use paxos_wal::{Wal, WalError};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use sha2::{Digest as _, Sha256};
 
 use crate::{cluster_configs, start_all};
 
@@ -104,6 +109,52 @@ async fn a_backup_is_restored_only_with_its_layouts() {
     let (_dir, configs) = cluster_configs(1, Protocol::Multi);
     let start = Start::FromBackup(stored_path("stock.backup"));
     assert_needs_stored_layouts(configs[0].clone().cluster("restored").start(start)).await;
+}
+
+#[test]
+fn the_encoding_of_layouts_is_unchanged() {
+    let stored = fs::read(stored_path("stock/programs")).unwrap();
+    let programs = BTreeMap::from([(N1, Program::of::<Stock<u32>>())]);
+    assert_eq!(encode_long(&programs).unwrap(), stored);
+    assert_eq!(decode(&stored), Ok(programs));
+}
+
+#[tokio::test]
+async fn a_damaged_programs_file_is_an_error_until_it_is_deleted() {
+    let (_dir, configs) = cluster_configs(1, Protocol::Multi);
+    let config = configs[0].clone().start(Start::Member);
+    copy_stored("stock", config.data());
+    let file = config.data().join("programs");
+    let stored = fs::read(&file).unwrap();
+
+    for damaged in [with_damaged_layouts(&stored), stored[..stored.len() / 2].to_vec(), Vec::new()] {
+        fs::write(&file, damaged).unwrap();
+        let error = Replicated::<Stock<i32>>::start(config.clone()).await.unwrap_err();
+        assert!(matches!(&error, NodeError::DamagedData(text) if text.contains("delete the file")), "{error}");
+
+        let error = Backup::of_directory_with::<Stock<i32>>(config.data()).unwrap_err();
+        assert!(matches!(&error, BackupError::Read(path, _) if *path == file), "{error}");
+    }
+
+    fs::remove_file(&file).unwrap();
+    let node = start_all::<Stock<u32>>(&[config]).await.remove(0);
+    assert_eq!(node.read(|stock| stock.items["apples"]).await, Ok(7));
+}
+
+#[test]
+fn a_backup_with_damaged_layouts_is_rejected_despite_a_valid_checksum() {
+    let stored = fs::read(stored_path("stock.backup")).unwrap();
+    let (body, _checksum) = stored.split_last_chunk::<32>().unwrap();
+    let with_checksum = |body: &[u8]| [body, &Sha256::digest(body)[..]].concat();
+
+    Backup::from_bytes(with_checksum(body)).unwrap();
+    assert!(matches!(Backup::from_bytes(with_checksum(&with_damaged_layouts(body))), Err(BackupError::Damaged)));
+}
+
+/// Makes the field name `items` invalid UTF-8 within the layouts. The outlines around them stay valid.
+fn with_damaged_layouts(bytes: &[u8]) -> Vec<u8> {
+    let start = bytes.windows(5).position(|window| window == b"items").unwrap();
+    [&bytes[..start], "itÿs".as_bytes(), &bytes[start + 5..]].concat()
 }
 
 /// Checks that the stored log `name` has the given `identity`, which `replica` has and `other_replica` doesn't.
