@@ -15,7 +15,8 @@ use paxos::{
     members::{Changeable, Commands, Configuration, Report},
     messages::{
         Ballot, Slot,
-        multi::{Message, Record, SnapshotPart},
+        multi::{Entry, Message, Record, SnapshotPart},
+        single,
     },
     multi, raft, small,
 };
@@ -156,6 +157,14 @@ impl<S: State> StoreNode for Service<multi::Replica<Batch>, S> {
         if let Record::Snapshot(part) | Record::SnapshotAndMembers(part, _) = record { Some(part) } else { None }
     }
 
+    fn entry(record: &Record<Batch>) -> Option<(Slot, &Entry<Batch>)> {
+        match record {
+            Record::Learned(slot, entry) => Some((*slot, entry)),
+            Record::Accepted(slot, vote) => Some((*slot, &vote.value)),
+            _ => None,
+        }
+    }
+
     fn configuration(&self) -> Option<&Configuration> {
         self.replica().configuration()
     }
@@ -238,6 +247,10 @@ impl<S: State> StoreNode for Service<raft::Replica<Batch>, S> {
         if let Record::Snapshot(_, part) | Record::SnapshotAndMembers(_, part, _) = record { Some(part) } else { None }
     }
 
+    fn entry(record: &raft::Record<Batch>) -> Option<(Slot, &Entry<Batch>)> {
+        if let raft::Record::Appended(slot, _, entry) = record { Some((*slot, entry)) } else { None }
+    }
+
     fn configuration(&self) -> Option<&Configuration> {
         self.replica().configuration()
     }
@@ -281,6 +294,10 @@ impl<S: State> StoreNode for Service<OfBasic<Batch>, S> {
     fn part(record: &instances::Record<Batch>) -> Option<&SnapshotPart> {
         if let instances::Record::Snapshot(part) = record { Some(part) } else { None }
     }
+
+    fn entry(record: &instances::Record<Batch>) -> Option<(Slot, &Entry<Batch>)> {
+        instance_entry(record)
+    }
 }
 
 impl<S: State> Subject for Service<OfFast<Batch>, S> {}
@@ -316,6 +333,19 @@ impl<S: State> StoreNode for Service<OfFast<Batch>, S> {
 
     fn part(record: &instances::Record<Batch>) -> Option<&SnapshotPart> {
         if let instances::Record::Snapshot(part) = record { Some(part) } else { None }
+    }
+
+    fn entry(record: &instances::Record<Batch>) -> Option<(Slot, &Entry<Batch>)> {
+        instance_entry(record)
+    }
+}
+
+/// Implements [`StoreNode::entry`] for both leaderless logs, which share a record type.
+const fn instance_entry(record: &instances::Record<Batch>) -> Option<(Slot, &Entry<Batch>)> {
+    match record {
+        instances::Record::Learned(slot, entry) => Some((*slot, entry)),
+        instances::Record::Instance(slot, single::Record::Accepted(vote)) => Some((*slot, &vote.value)),
+        _ => None,
     }
 }
 

@@ -248,4 +248,9 @@ pub trait StoreNode:
     fn part(_record: &Self::Record) -> Option<&SnapshotPart> {
         None
     }
+
+    /// Returns the learned value or the vote that this record of a checkpoint contains, if any, with its slot.
+    fn entry(_record: &Self::Record) -> Option<(Slot, &multi::Entry<Batch>)> {
+        None
+    }
 }

@@ -99,7 +99,9 @@ pub(crate) fn run_event_loop<P: Process, D: Disk<P::Record, Error: Into<E>>, E>(
 
         // Stop on request, or if the process has found that its log is missing records that it once stored.
         if context.local.is_stopping() || process.missing_past().is_some() {
-            return writer.advance(Activity::Stopping, process, &mut context);
+            writer.advance(Activity::Stopping, process, &mut context)?;
+            context.observer.stopped(process);
+            return Ok(());
         }
 
         // Build the next batch, starting with the process's messages to itself. Block only if there is nothing to do.

@@ -215,6 +215,11 @@ pub trait Observer<P: Process> {
     fn on_output(&mut self, output: &P::Output) {
         let _ = output;
     }
+
+    /// Called when the event loop has stopped without a disk failure or a panic, and all records are durable.
+    fn stopped(&mut self, process: &P) {
+        let _ = process;
+    }
 }
 
 /// An observer that does nothing.

@@ -170,7 +170,8 @@ fn decode_part<M: StateMachine>(bytes: &[u8]) -> M {
 fn abort_snapshot<M>(problem: impl Display, remedy: impl Display) -> ! {
     panic!(
         "{} {problem}. {remedy}. This snapshot has not replaced the log, so you can start the fixed program with the \
-         same data. If you have changed a type, first delete the file `programs` in the data directory",
+         same data. If you have changed a type or its serde attributes, first delete the file `programs` in the data \
+         directory",
         type_name::<M>()
     )
 }

@@ -49,6 +49,9 @@ use super::erased::Upgrade;
 /// - Types must not be recursive, as a tree is. A client could send a value that is nested deeply enough to overflow
 ///   the stack on every node. Also avoid collections whose elements take no bytes, such as `Vec<()>`, because a short
 ///   command could declare a huge length.
+/// - Neither the state nor an answer may contain a `HashMap` or a `HashSet`. Nodes compare the encodings of their
+///   states and answers, and these types are encoded in a different order on each node and after each restart. Use
+///   `BTreeMap` and `BTreeSet`.
 /// - Saving and restoring the state must not change it, so don't skip any fields.
 /// - Commands, queries and responses are each limited to 256 KiB. The nodes keep a command's response until the client
 ///   has received it. If a client has more than 1 MiB of such responses, its next command waits.
@@ -66,7 +69,8 @@ use super::erased::Upgrade;
 /// - You can rename a field or a variant without a new version, but you can't move it or change its type. Nodes and
 ///   clients compare their types to detect such a change.
 /// - Within a version, a command must always have the same effect and the same response, including the text of any
-///   error.
+///   error. A restarted node executes its log again. If that gives other results than it had when it last stopped
+///   cleanly, a node of `paxos-server` doesn't start.
 pub trait StateMachine: Value + Default + Serialize + DeserializeOwned + Send + Sync + 'static {
     /// The application's name, such as `bank`. A node rejects data, peers and requests that have a different name, so
     /// the name must be the same in all versions.

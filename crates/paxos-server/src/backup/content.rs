@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 
+use paxos_catalogue::StoreNode;
 use paxos_kv::{Batch, Machine, Program, State, catch_panic};
 use paxos_messages::{
     Bytes, Slot, Tunable as _, Tuning,
@@ -24,7 +25,7 @@ pub(super) type RaftRecord = raft::Record<Batch>;
 
 /// A snapshot and the log entries that follow it.
 #[derive(Default)]
-pub(super) struct Content {
+pub(crate) struct Content {
     /// The first slot that the snapshot doesn't cover, or 0 if there is no snapshot.
     pub(super) snapshot_end: u64,
     /// The encoded state, which is empty if there is no snapshot.
@@ -36,6 +37,19 @@ pub(super) struct Content {
 }
 
 impl Content {
+    /// Returns the log that `process` stores, including the entries that it doesn't know to be chosen.
+    pub(crate) fn of_process<R: StoreNode>(process: &R) -> Self {
+        let mut view = LogView::default();
+        for record in process.checkpoint() {
+            if let Some(part) = R::part(&record) {
+                view.add_snapshot_part(part);
+            } else if let Some((slot, entry)) = R::entry(&record) {
+                view.add_entry(slot, entry.clone());
+            }
+        }
+        view.content
+    }
+
     /// The first slot after the last entry.
     pub(super) const fn end(&self) -> u64 {
         self.snapshot_end + self.entries.len() as u64
@@ -43,14 +57,19 @@ impl Content {
 
     /// Rebuilds the state machine in memory by loading the snapshot and applying the entries.
     pub(super) fn machine<S: State>(&self) -> Result<Machine<S>, BackupError> {
+        self.machine_at(self.end())
+    }
+
+    /// Like [`machine`](Self::machine), but applies only the entries below the slot `end`.
+    pub(super) fn machine_at<S: State>(&self, end: u64) -> Result<Machine<S>, BackupError> {
         let Self { snapshot_end, snapshot, entries, .. } = self;
         let machine =
             if *snapshot_end == 0 { Some(Machine::with(S::default())) } else { Machine::of_snapshot(snapshot).ok() };
         // The snapshot must end at the slot that the header gives.
         let mut machine = machine.filter(|machine| machine.applied().0 == *snapshot_end).ok_or(BackupError::Damaged)?;
 
-        for entry in entries {
-            machine.apply(machine.applied(), entry, drop);
+        for (slot, entry) in (*snapshot_end..end).zip(entries) {
+            machine.apply(Slot(slot), entry, drop);
         }
         Ok(machine)
     }

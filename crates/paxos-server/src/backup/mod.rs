@@ -23,6 +23,7 @@
 //! 4. `draft.rs` reduces what was fetched to the current state.
 //! 5. `restore.rs` creates the data directories of a new cluster, and `coordination.rs` adds the extra step that the
 //!    coordination service (`paxos-etcd`) needs.
+//! 6. `state_digest.rs` checks that a program gives a stored log its earlier meaning, before a backup or a start.
 
 mod content;
 mod coordination;
@@ -33,9 +34,11 @@ mod file;
 mod node_state;
 mod receive;
 mod restore;
+pub(crate) mod state_digest;
 mod summary;
 mod take;
 
+pub(crate) use content::Content;
 pub(crate) use draft::{Draft, Scope};
 pub use error::BackupError;
 pub use file::Backup;

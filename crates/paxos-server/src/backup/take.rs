@@ -23,6 +23,7 @@ use super::{
     error::BackupError,
     file::Backup,
     receive::{BackupSource, RemoteNode, receive_records, receive_state},
+    state_digest::StateDigest,
     summary::Summary,
 };
 use crate::{
@@ -72,7 +73,8 @@ impl Backup {
     ///
     /// # Errors
     ///
-    /// Fails if the node is running, if its log is missing, empty or damaged, or if `M` can't execute that log.
+    /// Fails if the node is running, if its log is missing, empty or damaged, or if `M` can't execute that log
+    /// with the results that the node had.
     pub fn of_directory_with<M: StateMachine>(directory: impl AsRef<Path>) -> Result<Self, BackupError> {
         let mut draft = Draft::of_directory(directory.as_ref(), Scope::State)?;
         if draft.summary.machine.as_deref() != Some(M::NAME) {
@@ -80,6 +82,8 @@ impl Backup {
         }
 
         draft.content.check_types(&Program::of::<M>())?;
+        StateDigest::check::<M>(directory.as_ref(), &draft.content)
+            .map_err(|error| BackupError::State(error.to_string()))?;
         draft.execute_log::<Custom<M>>()?;
         draft.finish()
     }

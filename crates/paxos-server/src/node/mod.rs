@@ -14,6 +14,7 @@ pub(crate) mod program_survey;
 pub(crate) mod reachability;
 pub(crate) mod recording;
 pub(crate) mod recovery;
+pub(crate) mod replay_guard;
 pub(crate) mod responder;
 mod security;
 pub(crate) mod settings;

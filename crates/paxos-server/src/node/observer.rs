@@ -13,7 +13,10 @@ use paxos_process::{Event, NodeSet};
 
 use crate::{
     data::bookmark::BookmarkFile,
-    node::{event_log::EventLog, membership::Membership, monitor::Monitor, owner::Owner, recovery::RecoveryTracker},
+    node::{
+        event_log::EventLog, membership::Membership, monitor::Monitor, owner::Owner, recovery::RecoveryTracker,
+        replay_guard::ReplayGuard,
+    },
 };
 
 /// Forwards the process's events to the node's components.
@@ -27,6 +30,8 @@ pub(crate) struct NodeObserver {
     pub(crate) monitor: Monitor,
     /// Stores the position up to which a Raft node's log is known to be chosen.
     pub(crate) bookmark: BookmarkFile,
+    /// `None` if the node has no custom state machine.
+    pub(crate) replay_guard: Option<ReplayGuard>,
 }
 
 impl<R: StoreNode> Observer<R> for NodeObserver {
@@ -68,5 +73,11 @@ impl<R: StoreNode> Observer<R> for NodeObserver {
         Observer::<R>::on_output(&mut self.monitor, output);
         self.owner.on_output(output);
         Observer::<R>::on_output(&mut self.event_log, output);
+    }
+
+    fn stopped(&mut self, process: &R) {
+        if let Some(guard) = &self.replay_guard {
+            guard.on_stop(process);
+        }
     }
 }

@@ -229,6 +229,10 @@ where
         self.record(|recorder, node| recorder.told(node, output));
         self.inner.on_output(output);
     }
+
+    fn stopped(&mut self, process: &P) {
+        self.inner.stopped(process);
+    }
 }
 
 #[cfg(test)]

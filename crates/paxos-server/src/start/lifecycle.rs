@@ -18,7 +18,7 @@ use tracing::warn;
 
 use crate::{
     NodeError,
-    backup::Backup,
+    backup::{Backup, state_digest::StateDigest},
     data::{markers, members_file::MembersFile},
     node::target::advice_for,
     node::{recording, settings::Settings},
@@ -43,8 +43,12 @@ impl Host {
             return Err(NodeError::Config(problem));
         }
 
-        let settings =
-            Settings { program: Some(program), execute_backup_log: Backup::execute_log::<M>, ..self.settings };
+        let settings = Settings {
+            program: Some(program),
+            execute_backup_log: Backup::execute_log::<M>,
+            check_state_digest: Some(StateDigest::check::<M>),
+            ..self.settings
+        };
         let host = Self { settings, ..self };
         let result = enter_with::<Custom<M, P>, _, _>(
             host.settings.protocol.script_name(),

@@ -23,8 +23,8 @@ use crate::{
     data::bookmark::BookmarkFile,
     node::{
         comparison, event_log::EventLog, membership::Membership, monitor::Monitor, observer::NodeObserver,
-        program_survey::ProgramSurvey, recording::RecordingObserver, recovery::RecoveryTracker, responder::Responder,
-        settings::Settings, slow_slots::SlowSlotDetector,
+        program_survey::ProgramSurvey, recording::RecordingObserver, recovery::RecoveryTracker,
+        replay_guard::ReplayGuard, responder::Responder, settings::Settings, slow_slots::SlowSlotDetector,
     },
     options::{advice::recovery_explanation, identity::COORDINATION_MACHINE},
     start::{
@@ -52,6 +52,7 @@ impl Host {
         let known_nodes = open_known_nodes(settings, &run_plan)?;
         let survey = ProgramSurvey::new(settings, !records.is_empty())?;
         let survey_failure = survey.as_ref().map(ProgramSurvey::failure).unwrap_or_default();
+        let replay_guard = ReplayGuard::check(settings, &process, &records, Arc::clone(&survey_failure))?;
 
         // A Raft node's bookmark is the position up to which its log is known to be chosen.
         let (bookmark_file, saved_bookmark) =
@@ -78,6 +79,7 @@ impl Host {
             owner: Arc::clone(&self.owner),
             monitor: build_monitor(settings, last_write),
             bookmark: bookmark_file,
+            replay_guard,
         };
         observer.monitor.set_suspended(comparison::suspended_since(settings)?.is_some());
         let responder = build_responder(settings, &observer);

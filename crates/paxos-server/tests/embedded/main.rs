@@ -6,6 +6,7 @@ mod backup_files;
 mod backups;
 mod deleted_values;
 mod divergence;
+mod edited_apply;
 mod edited_types;
 mod false_alarms;
 mod follow;
