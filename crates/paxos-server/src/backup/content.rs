@@ -51,7 +51,7 @@ impl Content {
     }
 
     /// The first slot after the last entry.
-    pub(super) const fn end(&self) -> u64 {
+    pub(crate) const fn end(&self) -> u64 {
         self.snapshot_end + self.entries.len() as u64
     }
 

@@ -6,6 +6,9 @@
 //! because it reaches the last slots only when a peer says that they are chosen. By then, the node could have served
 //! clients from the rewritten state, or have replaced its log with a snapshot of it.
 //!
+//! For the same reason, the digest covers the node's latest votes too. A follower may stop before it learns that an
+//! acknowledged command is chosen, but every quorum includes a node that has voted for that command.
+//!
 //! A false alarm would be an outage, so the file also holds a hash of the entries that led to the state, and applies
 //! only to a log that contains them. It therefore stays valid after a crash, until a snapshot replaces those entries.
 
@@ -41,8 +44,18 @@ pub(crate) struct StateDigest {
     content_hash: Option<u64>,
 }
 
-/// [`StateDigest::check`] for one state machine.
-pub(crate) type Check = fn(&Path, &Content) -> Result<Option<Slot>, NodeError>;
+/// The functions of [`StateDigest`] that depend on the state machine's type.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct DigestFunctions {
+    pub(crate) check: fn(&Path, &Content) -> Result<Option<Slot>, NodeError>,
+    pub(crate) of_log: fn(&Content) -> Option<StateDigest>,
+}
+
+impl DigestFunctions {
+    pub(crate) fn of<M: StateMachine>() -> Self {
+        Self { check: StateDigest::check::<M>, of_log: StateDigest::of_log::<M> }
+    }
+}
 
 impl StateDigest {
     /// Describes `state`. Returns `None` unless it has applied a part of `log`.
@@ -51,6 +64,17 @@ impl StateDigest {
         let end = state.applied().0;
         let entries_hash = hash_entries(log, start, end)?;
         Some(Self { start, end, entries_hash, history_digest: state.digest(), content_hash: hash_content(state) })
+    }
+
+    /// Describes the state that `M` reaches at the end of `log`. Returns `None` if `M` can't execute all of it.
+    fn of_log<M: StateMachine>(log: &Content) -> Option<Self> {
+        let state = catch_panic(|| log.machine::<Custom<M>>()).ok()?.ok()?;
+        Self::new(&state, log)
+    }
+
+    /// The first slot that the state doesn't include.
+    pub(crate) const fn end(&self) -> Slot {
+        Slot(self.end)
     }
 
     /// Checks that `M` gives `log` the meaning that it had when the node last stopped. Returns the slot of the saved

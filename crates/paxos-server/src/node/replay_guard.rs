@@ -15,7 +15,7 @@ use crate::{
     NodeError,
     backup::{
         Content,
-        state_digest::{DIGEST_FILE, StateDigest},
+        state_digest::{DIGEST_FILE, DigestFunctions, StateDigest},
     },
     node::settings::Settings,
 };
@@ -24,6 +24,7 @@ use crate::{
 pub(crate) struct ReplayGuard {
     node: NodeId,
     data_dir: PathBuf,
+    functions: DigestFunctions,
     /// The slot of the digest in the data directory, or 0 if there is none.
     saved_slot: Slot,
     /// Set if the node stops because its types aren't those of the cluster.
@@ -39,7 +40,7 @@ impl ReplayGuard {
         records: &[R::Record],
         survey_failure: Arc<OnceLock<NodeError>>,
     ) -> Result<Option<Self>, NodeError> {
-        let Some(check_digest) = settings.check_state_digest else { return Ok(None) };
+        let Some(functions) = settings.digest_functions else { return Ok(None) };
         let data_dir = settings.data_dir.clone();
         let file = data_dir.join(DIGEST_FILE);
 
@@ -47,7 +48,7 @@ impl ReplayGuard {
         if file.exists() {
             // If the records are invalid, the node fails on them too, and its driver knows how to report that.
             let Ok(log) = catch_panic(|| replay(process.clone(), records)) else { return Ok(None) };
-            saved_slot = check_digest(&data_dir, &log)?;
+            saved_slot = (functions.check)(&data_dir, &log)?;
         }
 
         // A digest that doesn't apply now must not apply after a later crash either.
@@ -55,7 +56,13 @@ impl ReplayGuard {
             StateDigest::remove(&data_dir)
                 .map_err(|error| NodeError::Disk(format!("cannot remove {}: {error}", file.display())))?;
         }
-        Ok(Some(Self { node: settings.id, data_dir, saved_slot: saved_slot.unwrap_or(Slot(0)), survey_failure }))
+        Ok(Some(Self {
+            node: settings.id,
+            data_dir,
+            functions,
+            saved_slot: saved_slot.unwrap_or(Slot(0)),
+            survey_failure,
+        }))
     }
 
     /// Saves the digest of a node that has stopped cleanly. A node that hasn't got beyond the saved slot keeps the
@@ -63,9 +70,8 @@ impl ReplayGuard {
     pub(crate) fn on_stop(&self, process: &impl StoreNode) {
         let result = if self.survey_failure.get().is_some() {
             StateDigest::remove(&self.data_dir) // the right program will compute another state
-        } else if let Some(state) = process.comparable()
-            && state.applied() > self.saved_slot
-            && let Some(digest) = StateDigest::new(state, &Content::of_process(process))
+        } else if let Some(digest) = self.digest_of(process)
+            && digest.end() > self.saved_slot
         {
             digest.save(&self.data_dir)
         } else {
@@ -78,6 +84,19 @@ impl ReplayGuard {
                 "cannot update the file `{DIGEST_FILE}`, so the next start may not notice an edited state machine"
             );
         }
+    }
+
+    /// Returns the digest at the end of the node's log or, if the program can't execute its last votes, the digest of
+    /// its state.
+    fn digest_of(&self, process: &impl StoreNode) -> Option<StateDigest> {
+        let state = process.comparable()?;
+        let log = Content::of_process(process);
+        if state.applied().0 < log.end()
+            && let Some(digest) = (self.functions.of_log)(&log)
+        {
+            return Some(digest);
+        }
+        StateDigest::new(state, &log)
     }
 }
 

@@ -37,8 +37,8 @@ pub(crate) struct Settings {
     pub(crate) program: Option<paxos_kv::Program>,
     /// Executes the log in a backup of the custom state machine, before the backup is restored.
     pub(crate) execute_backup_log: fn(&mut crate::backup::Backup),
-    /// Checks that the custom state machine, if there is one, gives the log the same results as before.
-    pub(crate) check_state_digest: Option<crate::backup::state_digest::Check>,
+    /// Used to check that the custom state machine, if there is one, gives the log the same results as before.
+    pub(crate) digest_functions: Option<crate::backup::state_digest::DigestFunctions>,
     pub(crate) id: NodeId,
     pub(crate) data_dir: PathBuf,
     pub(crate) cluster: String,
@@ -89,7 +89,7 @@ impl Settings {
             machine: machine.map(str::to_owned),
             program: None,
             execute_backup_log: |_| (),
-            check_state_digest: None,
+            digest_functions: None,
             id,
             data_dir: config.data.clone(),
             cluster: config.cluster.clone(),

@@ -18,7 +18,7 @@ use tracing::warn;
 
 use crate::{
     NodeError,
-    backup::{Backup, state_digest::StateDigest},
+    backup::{Backup, state_digest::DigestFunctions},
     data::{markers, members_file::MembersFile},
     node::target::advice_for,
     node::{recording, settings::Settings},
@@ -46,7 +46,7 @@ impl Host {
         let settings = Settings {
             program: Some(program),
             execute_backup_log: Backup::execute_log::<M>,
-            check_state_digest: Some(StateDigest::check::<M>),
+            digest_functions: Some(DigestFunctions::of::<M>()),
             ..self.settings
         };
         let host = Self { settings, ..self };

@@ -5,7 +5,7 @@ use std::{fs, path::PathBuf};
 use paxos_server::{Config, NodeError, Protocol, Replicated, Start, StateMachine, Upgrade, backup::Backup};
 use serde::{Deserialize, Serialize};
 
-use crate::{cluster_configs, start_all, wait_until, with_timeout};
+use crate::{cluster_configs, start_all, wait_for_leader, wait_until, with_timeout};
 
 /// An account that charges `FEE` for each deposit and answers with `RECEIPT`, so that the effect and the answer can be
 /// edited separately.
@@ -109,6 +109,25 @@ async fn an_edited_effect_or_answer_is_refused_until_the_edit_is_undone() {
             assert_refused::<Edited>(config).await;
         }
 
+        assert_balance::<1>(&configs, 99).await;
+    }
+}
+
+/// Otherwise, the two followers could form a quorum that serves the new result.
+#[tokio::test]
+async fn a_follower_refuses_even_if_it_stopped_before_it_learned_the_command() {
+    for protocol in [Protocol::Multi, Protocol::Raft] {
+        let (_dir, configs) = cluster_configs(3, protocol);
+        let nodes = start_all::<Original>(&configs).await;
+        let leader = wait_for_leader(&nodes).await;
+        let [absent, voter] = [1, 2].map(|offset| (leader + offset) % 3);
+
+        nodes[absent].shutdown().await.unwrap();
+        nodes[leader].apply(deposit()).await.unwrap();
+        nodes[voter].shutdown().await.unwrap();
+        nodes[leader].shutdown().await.unwrap();
+
+        assert_refused::<Edited>(&configs[voter]).await;
         assert_balance::<1>(&configs, 99).await;
     }
 }
