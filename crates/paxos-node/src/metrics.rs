@@ -65,13 +65,15 @@ impl Counts {
             let _ = writeln!(text, "{name} {value}");
         }
 
-        self.write_tls_metrics(text);
+        if let Some(expiry) = self.certificate_expiry {
+            self.write_certificate_metrics(text, expiry);
+            self.write_encryption_metrics(text, "TLS");
+        } else if self.has_only_key {
+            self.write_encryption_metrics(text, "encryption");
+        }
     }
 
-    /// Appends the TLS metrics, if the node uses TLS.
-    fn write_tls_metrics(&self, text: &mut String) {
-        let Some(expiry) = self.certificate_expiry else { return };
-
+    fn write_certificate_metrics(&self, text: &mut String, expiry: u64) {
         for (name, help, value) in [
             (
                 "paxos_certificate_expiry_timestamp_seconds",
@@ -83,14 +85,23 @@ impl Counts {
                 "Whether the node has rejected changed TLS files and is still using the old ones.",
                 self.has_refused_renewal.into(),
             ),
-            ("paxos_plaintext_connections", "Open incoming connections without TLS.", self.plaintext_open),
-            ("paxos_plaintext_connections_total", "Accepted connections without TLS.", self.plaintext_accepted),
         ] {
             write_header(text, name, help);
             let _ = writeln!(text, "{name} {value}");
         }
+    }
 
-        write_header(text, "paxos_peer_encrypted", "Whether a peer is connected with TLS.");
+    /// Appends the metrics that show which connections lack the `protection` that the node is configured for.
+    fn write_encryption_metrics(&self, text: &mut String, protection: &str) {
+        for (name, connections, value) in [
+            ("paxos_plaintext_connections", "Open incoming connections", self.plaintext_open),
+            ("paxos_plaintext_connections_total", "Accepted connections", self.plaintext_accepted),
+        ] {
+            write_header(text, name, &format!("{connections} without {protection}."));
+            let _ = writeln!(text, "{name} {value}");
+        }
+
+        write_header(text, "paxos_peer_encrypted", &format!("Whether a peer is connected with {protection}."));
         for (peer, counts) in &self.peers {
             let value = u8::from(counts.connected && counts.encrypted);
             let _ = writeln!(text, "paxos_peer_encrypted{{peer=\"{peer}\"}} {value}");

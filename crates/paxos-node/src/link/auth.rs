@@ -192,6 +192,11 @@ impl Authenticator {
         Self { algorithm: None, next_frame_number: 0 }
     }
 
+    /// Whether frames are authenticated but not encrypted, because the other end runs release 0.12.2 or earlier.
+    pub(crate) const fn only_authenticates(&self) -> bool {
+        matches!(self.algorithm, Some(Algorithm::GcmSivTags(_)))
+    }
+
     /// Encrypts the payload that runs from `payload_start` to the end of `frame`, and appends its tag.
     pub(crate) fn seal(&mut self, frame: &mut Vec<u8>, payload_start: usize) {
         if let Some((algorithm, frame_number)) = self.next_frame() {

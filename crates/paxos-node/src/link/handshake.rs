@@ -21,6 +21,7 @@ use super::{
     frames::{Inbound, to_frame},
     hello::{Admission, Challenge, Fields, Hello, HelloReply, Role},
     key::Key,
+    stream::Stream,
 };
 
 /// One end of a connection: a byte stream and the state needed to exchange frames over it.
@@ -171,6 +172,24 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Channel<S> {
     }
 }
 
+impl Channel<Stream> {
+    /// Whether the connection is readable in transit although both ends have the cluster key. That happens only without
+    /// TLS, if the other end runs release 0.12.2 or earlier.
+    pub(crate) const fn is_unencrypted_despite_key(&self) -> bool {
+        !self.stream.is_encrypted && self.authenticator.only_authenticates()
+    }
+
+    /// Whether the connection lacks the protection that a node with `key` is configured for: TLS if the node has
+    /// certificates, and otherwise encryption with the cluster key. Every connection of a node with neither does.
+    pub(crate) fn is_plaintext(&self, key: Option<&Key>) -> bool {
+        if key.is_some_and(Key::has_only_secret) {
+            self.is_unencrypted_despite_key()
+        } else {
+            !self.stream.is_encrypted
+        }
+    }
+}
+
 /// The state of the caller's side of a handshake. It performs no I/O.
 pub(crate) struct CallerHandshake {
     key: Option<Key>,
@@ -274,6 +293,9 @@ fn derive_secret(key: &Key, hello_payload: &[u8], node: NodeId, nonce: Nonce, fi
 
 /// How long the other end has to read the final message.
 const LINGER_TIMEOUT: Duration = Duration::from_secs(1);
+
+#[cfg(test)]
+pub(crate) mod old_release;
 
 #[cfg(test)]
 mod tests {

@@ -9,6 +9,7 @@ mod hostile;
 mod leases;
 mod pasts;
 mod rejections;
+mod unencrypted;
 
 use super::*;
 use crate::{
