@@ -135,6 +135,45 @@ fn the_suggested_command_makes_a_key_file_private() {
 }
 
 #[test]
+fn the_suggested_copy_works_where_the_key_file_cannot_be_changed() {
+    let site = Site::new();
+    site.shell("mkdir home && mv key \"ann's key\" && chmod 444 ann* && ln -s ann* key");
+    let node = format!("node --new-cluster --peers 1={} --key", reserve_address());
+
+    let message = site.assert_refused(&format!("{node} key"), &["read-only file system", "defaultMode"]);
+    let copy_command = message.split('`').nth(3).unwrap();
+    site.shell(&format!("HOME=$PWD/home; {copy_command} && ln -s home/* copy"));
+    site.start(&format!("{node} copy"));
+}
+
+#[needs("cc")]
+#[test]
+fn no_cluster_is_created_on_a_file_system_that_ignores_permissions() {
+    let site = Site::new();
+    // With this library and no umask, every user can access the files that are created under `drive`.
+    let library = "#include <fcntl.h>\n#include <string.h>
+        int open64(const char *path, int flags, int mode) {
+            return openat(AT_FDCWD, path, flags, strstr(path, \"drive/\") ? 0777 : mode);
+        }";
+    fs::write(site.0.path().join("drive.c"), library).unwrap();
+    site.shell("cc -shared -fPIC drive.c -o drive.so && mkdir drive");
+    let run_paxos = |arguments: &str| {
+        let script = format!("umask 0; TMPDIR=drive LD_PRELOAD=$PWD/drive.so '{}' {arguments}", crate::PROGRAM);
+        run(Command::new("bash").args(["-c", &script]).current_dir(&site.0))
+    };
+
+    for arguments in ["cluster --stop-with-stdin --cluster drive/cluster", "demo --data drive/demo", "demo"] {
+        let (code, _, stderr) = run_paxos(arguments);
+        assert_eq!(code, EXIT_FAILURE, "{arguments}: {stderr}");
+        assert!(stderr.contains("help: use a directory on another file system"), "{arguments}: {stderr}");
+    }
+    site.shell("test -z \"$(find drive -name key)\"");
+
+    let (code, _, stderr) = run_paxos("cluster --stop-with-stdin --cluster elsewhere");
+    assert_eq!(code, 0, "{stderr}");
+}
+
+#[test]
 fn a_key_can_come_from_a_pipe() {
     let site = Site::new();
     let address = reserve_address();

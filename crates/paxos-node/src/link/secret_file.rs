@@ -15,12 +15,18 @@ pub(super) fn check_private(file: &Path) -> Result<(), String> {
         return Ok(());
     };
 
-    // The command must work in any directory, and also if `file` is a link such as /dev/stdin.
+    // The commands must work in any directory, and also if `file` is a link such as /dev/stdin.
     let target = fs::canonicalize(file).unwrap_or_else(|_| file.to_owned());
+    let original = shell_word(&target.to_string_lossy());
+    let copy = shell_word(&format!("private-{}", target.file_name().unwrap_or_default().display()));
     Err(format!(
-        "cannot use the key file {}, because every user can {access} it (mode {mode:03o})\nhelp: run `chmod o-rwx {}`",
-        file.display(),
-        shell_word(&target.to_string_lossy())
+        "cannot use the key file {}, because every user can {access} it (mode {mode:03o})\n\
+         help: run `chmod o-rwx {original}`\n\
+         help: if that fails or has no effect, as on a read-only file system or a Windows drive under WSL, run \
+         `(umask 077; cp -i {original} ~/{copy})` and give the copy's path in your options or configuration file\n\
+         help: if the file is a mounted secret, set its mode where it is mounted, as with `defaultMode: 0440` in \
+         Kubernetes",
+        file.display()
     ))
 }
 

@@ -15,7 +15,7 @@ use std::{
 
 use anyhow::{Context, anyhow, bail};
 use paxos_host::start::RESTORE_DIRECTORY;
-use paxos_node::{Identity, Key, KnownNodes, Store, StoreError, free_addresses};
+use paxos_node::{Identity, Key, KeyError, KnownNodes, Store, StoreError, free_addresses};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Rule;
 use paxos_wal::{create_directory, private_file, sync_directory};
@@ -70,7 +70,7 @@ impl LocalCluster {
     /// # Errors
     ///
     /// Fails if the directory contains a complete cluster, an interrupted restore or unrelated files, if the quorum
-    /// rule doesn't fit the number of nodes, if no port is free, or if the files can't be written.
+    /// rule doesn't fit the number of nodes, if no port is free, or if the files can't be written or kept private.
     pub fn create(
         machine: Option<&str>,
         directory: &Path,
@@ -117,8 +117,7 @@ impl LocalCluster {
         let marker_text = if restore_node.is_some() { RESTORING_MARKER_TEXT } else { CREATING_MARKER_TEXT };
         write_marker(directory, marker_text).with_context(|| format!("cannot write to {}", directory.display()))?;
 
-        let key = Key::generate().context("cannot generate a random cluster key")?;
-        write_private_file(&directory.join(KEY_FILE), &(key.to_hex() + "\n")).context("cannot write the key")?;
+        let key = create_key(directory)?;
         let name = format!("local-{}", &Key::generate()?.to_hex()[..8]); // the second key only supplies random digits
         let cluster = Self {
             directory: directory.to_owned(),
@@ -345,6 +344,28 @@ fn lock_exclusively(file: &File) -> Result<(), TryLockError> {
         thread::sleep(LOCK_RETRY_INTERVAL);
     }
     Err(TryLockError::WouldBlock)
+}
+
+/// Creates the key of the unfinished cluster in `directory`, and reads it back as the nodes will. If they would reject
+/// it for its permissions, the unfinished cluster is removed.
+fn create_key(directory: &Path) -> anyhow::Result<Key> {
+    let file = directory.join(KEY_FILE);
+    let key = Key::generate().context("cannot generate a random cluster key")?;
+    write_private_file(&file, &(key.to_hex() + "\n")).context("cannot write the key")?;
+
+    match Key::read(&file) {
+        Err(KeyError::NotPrivate(_)) => {
+            remove_unfinished_cluster(directory, None)
+                .with_context(|| format!("cannot clear {}", directory.display()))?;
+            bail!(
+                "cannot keep the cluster key in {} private, because the file system there ignores permissions\n\
+                 help: use a directory on another file system, such as one in your home directory\n\
+                 note: an option such as --cluster or --data selects the directory, or TMPDIR if it is a temporary one",
+                directory.display()
+            )
+        }
+        result => Ok(result?),
+    }
 }
 
 /// Writes and syncs a new file that only its owner can read.
