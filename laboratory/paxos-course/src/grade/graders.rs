@@ -41,7 +41,7 @@ impl<'a> Graders<'a> {
         let unconfined = Self { folder, stop, seed: flags.seed, compiler: None };
 
         if let Err(reason) = sandbox::check_support() {
-            accept_unconfined(flags, &reason)?;
+            accept_unconfined(flags, &format!("{reason:#}"))?;
             unconfined.check_solutions(labs)?;
             return Ok(unconfined);
         }
@@ -59,7 +59,14 @@ impl<'a> Graders<'a> {
         // may be a timeout on a busy machine.
         unconfined.check_solutions(labs)?;
         let Err(error) = confined.check_solutions(labs) else { return Ok(confined) };
-        accept_unconfined(flags, &error.context("this machine's compiler or linker doesn't work in the sandbox"))?;
+        let reason = format!(
+            "the sandbox doesn't work in {}: {error:#}\n\
+             help: the folder's file system may be the cause, as with a Windows drive under WSL or a network share. \
+             Choose a folder on another file system, as in `--dir ~/paxos-grader`\n\
+             note: if the sandbox fails there too, this machine's compiler or linker probably doesn't work in it",
+            folder.path.display()
+        );
+        accept_unconfined(flags, &reason)?;
         Ok(unconfined)
     }
 
@@ -91,11 +98,11 @@ impl<'a> Graders<'a> {
 }
 
 /// Fails unless the teacher allows grading without the sandbox, which is unavailable because of `reason`.
-fn accept_unconfined(flags: &Flags, reason: &anyhow::Error) -> anyhow::Result<()> {
+fn accept_unconfined(flags: &Flags, reason: &str) -> anyhow::Result<()> {
     // Gradescope already gives each submission a container of its own.
     if !flags.allow_unconfined && flags.gradescope.is_empty() {
         let message = format!(
-            "cannot confine the answers, so none was graded: {reason:#}\n\
+            "cannot confine the answers, so none was graded: {reason}\n\
              help: grade them on another Linux machine, or pass --allow-unconfined in a container or virtual machine \
              that holds no secrets"
         );
@@ -103,7 +110,7 @@ fn accept_unconfined(flags: &Flags, reason: &anyhow::Error) -> anyhow::Result<()
     }
 
     on_stderr(format_args!(
-        "warning: the answers are not confined, so they can read your files and access the network: {reason:#}"
+        "warning: the answers are not confined, so they can read your files and access the network: {reason}"
     ));
     Ok(())
 }

@@ -11,7 +11,9 @@ use std::{
     thread,
 };
 
-use seccompiler::{BpfProgram, SeccompAction, SeccompFilter};
+use seccompiler::{
+    BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompFilter, SeccompRule,
+};
 
 /// Grades the intruding answers in `dir`, first with the sandbox and then without it.
 pub(crate) fn check_confinement(dir: &Path, run_transcript: impl Fn(&'static str) + Sync) {
@@ -45,6 +47,12 @@ pub(crate) fn check_confinement(dir: &Path, run_transcript: impl Fn(&'static str
     run_transcript("lab_confined");
     thread::scope(|scope| {
         scope.spawn(|| {
+            reject_private_mode();
+            run_transcript("lab_unsuitable_folder");
+        });
+    });
+    thread::scope(|scope| {
+        scope.spawn(|| {
             hide_landlock();
             run_transcript("lab_unconfined");
         });
@@ -70,9 +78,26 @@ fn correct_answer(statements: &str) -> String {
 
 /// Makes the kernel appear to have no Landlock, for this thread and the processes that it starts.
 fn hide_landlock() {
-    let calls = BTreeMap::from([(libc::SYS_landlock_create_ruleset, Vec::new())]);
-    let missing = SeccompAction::Errno(libc::ENOSYS.cast_unsigned());
-    let filter = SeccompFilter::new(calls, SeccompAction::Allow, missing, ARCH.try_into().expect("a known CPU"));
+    fail_system_call(libc::SYS_landlock_create_ruleset, Vec::new(), libc::ENOSYS);
+}
+
+/// Makes `chmod 700` fail as it does on a FAT file system, for this thread and the processes that it starts.
+fn reject_private_mode() {
+    #[cfg(target_arch = "x86_64")]
+    let (call, mode_argument) = (libc::SYS_chmod, 1);
+    #[cfg(not(target_arch = "x86_64"))]
+    let (call, mode_argument) = (libc::SYS_fchmodat, 2);
+
+    let is_private = SeccompCondition::new(mode_argument, SeccompCmpArgLen::Dword, SeccompCmpOp::Eq, 0o700);
+    let rule = SeccompRule::new(vec![is_private.expect("a valid condition")]).expect("a valid rule");
+    fail_system_call(call, vec![rule], libc::EPERM);
+}
+
+/// Makes `call` fail with `error` if it matches one of `rules`, or always if there are none.
+fn fail_system_call(call: i64, rules: Vec<SeccompRule>, error: i32) {
+    let calls = BTreeMap::from([(call, rules)]);
+    let failure = SeccompAction::Errno(error.cast_unsigned());
+    let filter = SeccompFilter::new(calls, SeccompAction::Allow, failure, ARCH.try_into().expect("a known CPU"));
     let program = BpfProgram::try_from(filter.expect("a valid filter")).expect("a short filter");
     seccompiler::apply_filter(&program).expect("the kernel has seccomp");
 }
