@@ -10,7 +10,7 @@
 
 use std::{
     fs, io,
-    path::{Path, PathBuf},
+    path::{self, Path, PathBuf},
 };
 
 pub use paxos_host::start::data::Beginning;
@@ -210,7 +210,7 @@ pub fn expect_data(directory: impl AsRef<Path>, node: NodeId) -> Result<(), Stri
         "{node} was started with --expect-data, but found no data in {}. {mount_advice}. If the node is new, start it once \
          without --expect-data. If the data is lost, do that only if the protocol can recover the node's votes from \
          its peers, as Multi-Paxos can. Otherwise, as with Raft, never start this node again",
-        directory.display()
+        path::absolute(directory).as_deref().unwrap_or(directory).display()
     ))
 }
 

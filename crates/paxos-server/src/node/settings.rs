@@ -1,7 +1,11 @@
 //! Validates a node's options, and combines them with the membership information from its files. The resulting
 //! [`Settings`] also provide the values derived from them, such as the node's identity and its client configuration.
 
-use std::{collections::BTreeMap, path::PathBuf, time::Duration};
+use std::{
+    collections::BTreeMap,
+    path::{self, PathBuf},
+    time::Duration,
+};
 
 use paxos_catalogue::Options;
 use paxos_host::start::{DiscoveredPeer, Intent, assumed_initial_members, quorum_rule};
@@ -40,6 +44,8 @@ pub(crate) struct Settings {
     /// Used to check that the custom state machine, if there is one, gives the log the same results as before.
     pub(crate) digest_functions: Option<crate::backup::state_digest::DigestFunctions>,
     pub(crate) id: NodeId,
+    /// The absolute path of the data directory. Whoever reads a node's messages may not know its working directory,
+    /// which a service manager or a script has chosen.
     pub(crate) data_dir: PathBuf,
     pub(crate) cluster: String,
     /// The address at which peers reach this node.
@@ -64,11 +70,14 @@ impl Settings {
         let mut peers = config.parse_members().map_err(config_error)?;
         let members_file = config.read_members_file().map_err(NodeError::DamagedData)?;
 
+        // `validate` rejects an empty path, and opening the log reports a missing working directory.
+        let data_dir = path::absolute(&config.data).unwrap_or_else(|_| config.data.clone());
+
         let stored_members = members_file.as_ref().map(MembersFile::stored_members);
         // A removed node has no settings, because the files no longer list its address.
         if stored_members.is_some_and(|members| members.has_removed(id)) {
             // Report a disagreement first, because the removal message says that the data is no longer needed.
-            DisagreementGuard::new(id, &config.data, config.store_protocol(), machine).ensure_unmarked()?;
+            DisagreementGuard::new(id, &data_dir, config.store_protocol(), machine).ensure_unmarked()?;
             return Err(NodeError::Removed);
         }
 
@@ -91,7 +100,7 @@ impl Settings {
             execute_backup_log: |_| (),
             digest_functions: None,
             id,
-            data_dir: config.data.clone(),
+            data_dir,
             cluster: config.cluster.clone(),
             own_address,
             peers,
