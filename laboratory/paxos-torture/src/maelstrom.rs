@@ -10,7 +10,7 @@ use std::{
     collections::BTreeMap,
     hash::{BuildHasher, RandomState},
     io,
-    path::Path,
+    path::{self, Path},
     sync::{Arc, Mutex, MutexGuard},
     thread,
     time::Duration,
@@ -165,7 +165,8 @@ where
 
         let own_id = node_id_at(own_index);
         let seed = RandomState::new().hash_one(own_index);
-        let data_dir = directory.join(&own_name);
+        // Messages need the absolute path, because Maelstrom starts a node in a working directory of its own choice.
+        let data_dir = path::absolute(directory.join(&own_name)).context("cannot find the data directory")?;
         let log_identity = identity(Protocol::Multi.format_id(), own_id, "maelstrom", &quorums);
         let (mut store, recovered_records) = open_log(&data_dir, log_identity, is_new)?;
         info!(target: "paxos::maelstrom", node = own_name, memory = %data_dir.display(), records = recovered_records.len(), "ready");
@@ -366,6 +367,7 @@ fn open_log<R: Serialize + DeserializeOwned>(
         Store::open(directory, identity)
     };
 
+    let test_directory = directory.parent().unwrap_or(directory).display();
     let directory = directory.display();
     match result {
         Err(StoreError::Wal(WalError::NotFound { .. })) => bail!(
@@ -376,8 +378,10 @@ fn open_log<R: Serialize + DeserializeOwned>(
         ),
         Err(StoreError::Wal(WalError::Exists { .. })) => bail!(
             "cannot start with --new-cluster, because {directory} already contains a node's data\n\
-             help: to restart the node, leave out --new-cluster\n\
-             help: for a new test, use an empty directory"
+             help: for a new test, remove every node's directory from {test_directory}, or pass an empty directory to \
+             --data\n\
+             help: to restart the node, leave out --new-cluster. If the test itself restarts nodes, create their data \
+             before it begins, as `paxos maelstrom --help` explains"
         ),
         result => Ok(result?),
     }

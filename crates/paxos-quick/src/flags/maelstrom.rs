@@ -13,7 +13,8 @@ const MAELSTROM_HELP: &str = "\
 Examples:
   Maelstrom starts a program by its path, so write an executable script, paxos-node.sh:
     #!/bin/sh
-    exec paxos maelstrom --data test1 --new-cluster
+    data=\"$(dirname \"$0\")/maelstrom-data/$PPID\"
+    exec paxos maelstrom --data \"$data\" --new-cluster
   Run the script with Maelstrom (https://github.com/jepsen-io/maelstrom):
     maelstrom test -w lin-kv --bin ./paxos-node.sh --node-count 3 --time-limit 30 --rate 50 \\
       --concurrency 2n --nemesis partition
@@ -30,9 +31,15 @@ Examples:
 The node implements the protocol described in Maelstrom's documentation. This project's tests use the same protocol, \
 but they don't run Maelstrom itself.
 
-Use an empty directory for each test. If your test kills and restarts nodes, first create each node's data by hand as \
-shown above, with the test's node names, and then leave --new-cluster out of the script. Nodes log to stderr. A \
-line on stdin can be up to 16 MiB long.
+Each test needs an empty directory. The script names one after Maelstrom's process ID, in maelstrom-data next to the \
+script, so run one test per Maelstrom process. You can delete maelstrom-data between tests. Don't give --data a \
+relative path in a script, because Maelstrom runs it in the system's temporary directory.
+
+With --new-cluster, a node that already has data refuses to start. If your test kills and restarts nodes, first create \
+each node's data by hand as shown above, with the test's node_id and node_ids (n0, n1, ...). In the script, pass that \
+directory's absolute path to --data and leave out --new-cluster. Create the data afresh for each test.
+
+Nodes log to stderr. A line on stdin can be up to 16 MiB long.
 
 If a check fails with --drive, the nodes' data and logs and the client history are kept, and the last line of output \
 shows where. Ctrl-C stops injecting faults and moves on to checking the run. A second Ctrl-C exits immediately.
