@@ -1,8 +1,9 @@
 //! The requests that a node accepts, and the checks that they must pass. A [`Request`] consists of an ID and a
 //! [`Call`], which is the operation to perform. A request that changes the store also serves as the command in the log.
 
-use alloc::{vec, vec::Vec};
+use alloc::{string::String, vec, vec::Vec};
 
+use paxos_process::NodeId;
 use prost::Message as _;
 
 use crate::{
@@ -96,6 +97,13 @@ oneof! {
 pub type Answer = Result<Vec<u8>, Error>;
 
 impl Call {
+    /// Returns the call that publishes a node's client `url`.
+    #[must_use]
+    pub fn introduction(node: NodeId, url: String) -> Self {
+        // Releases up to 0.13.0 reject large writes and restores unless every member has listed its URL twice.
+        Self::Publish(Member { id: node.0.into(), client_urls: vec![url; 2], ..Member::default() })
+    }
+
     /// Returns a no-op write that every version of the program can execute.
     #[must_use]
     pub fn without_effect() -> Self {

@@ -9,9 +9,6 @@
 //! The store returns the same outcome for a waiting half as for an executed write, and older versions of the program
 //! keep that outcome in their sessions. The leader therefore corrects its reply, so that a client never sees success
 //! for a second half that wasn't joined with its first half.
-//!
-//! An older version stops when it finds a half in the log or in a snapshot, so nodes don't send halves until all
-//! members have been upgraded.
 
 use alloc::{vec, vec::Vec};
 
@@ -28,8 +25,7 @@ impl Request {
     /// Encodes this write as one command, or as two if it is too large for one.
     ///
     /// Send the commands in order. The reply to the last one carries the outcome, which is
-    /// [`TimedOut`](crate::Error::TimedOut) if the leader hasn't seen the halves being joined. While any member is
-    /// [outdated](Store::outdated), the leader rejects halves with `Failure::ValueTooLong`.
+    /// [`TimedOut`](crate::Error::TimedOut) if the leader hasn't seen the halves being joined.
     #[must_use]
     pub fn commands(&self) -> Vec<Bytes> {
         let bytes = self.encode_to_vec();
@@ -65,11 +61,6 @@ pub(crate) fn split_request(id: u64, request: &[u8]) -> [Bytes; 2] {
 /// Returns the command that removes a request's waiting half from the store.
 pub(crate) fn remove_half_command(id: u64) -> Bytes {
     half_command(id, Half::default())
-}
-
-/// Whether this command is a half, including the empty one that removes a waiting half.
-pub(crate) fn is_half(command: &[u8]) -> bool {
-    Label::decode(command).is_ok_and(|label| label.half.is_some())
 }
 
 /// Returns the request ID if this command is a second half.

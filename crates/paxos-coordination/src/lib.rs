@@ -11,7 +11,7 @@
 //! - `store` is the replicated state. `range` reads from it, `txn` runs transactions, `history` keeps old versions, and
 //!   `snapshot` serialises the state. `keys` indexes the history, `changes` searches it on behalf of a watch, and
 //!   `restoring` loads a backup.
-//! - `halves` splits a large write into two commands, once `upgrades` reports that every member can read them.
+//! - `halves` splits a large write into two commands.
 //! - `clerk` holds a node's unreplicated state, such as the leader's timers, and `deadlines` tracks when client leases
 //!   expire. `state` plugs the store and the clerk into the `paxos-kv` service, which provides batching, sessions,
 //!   linearizable reads and snapshots.
@@ -59,7 +59,6 @@ mod restoring;
 mod snapshot;
 mod store;
 mod txn;
-mod upgrades;
 
 mod clerk;
 mod deadlines;

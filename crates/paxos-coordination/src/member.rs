@@ -183,12 +183,6 @@ impl<S: Hosted> Member<S> {
         self.leaderless_ticks == LEADERLESS_THRESHOLD_TICKS
     }
 
-    /// Returns the voters and learners that can't read the newest commands. See [`Store::outdated`].
-    #[must_use]
-    pub fn outdated(&self) -> NodeSet {
-        self.store().outdated(self.nodes())
-    }
-
     /// Returns all voters and learners.
     fn nodes(&self) -> NodeSet {
         self.service.replica().configuration().map_or(NodeSet::EMPTY, Configuration::nodes)

@@ -14,7 +14,6 @@
 use core::{num::NonZeroU64, time::Duration};
 
 use paxos_kv::Operation;
-use paxos_process::{NodeId, NodeSet};
 use prost::Message as _;
 
 use crate::{
@@ -148,18 +147,6 @@ impl Store {
             Call::Status(_) | Call::Poll(_) | Call::Close(_) => Ok(()),
             _ => Err(Error::NoLeader),
         }
-    }
-
-    /// Whether `command` would start a restore while one of the `outdated` nodes, which haven't been upgraded, has
-    /// already run. Such a node couldn't read the command, and would stop.
-    pub(crate) fn would_stop_outdated_node(&self, outdated: NodeSet, command: &[u8]) -> bool {
-        // A node publishes its client URL when it starts.
-        let has_run = |node: NodeId| {
-            self.published_members.get(&node.0.into()).is_some_and(|member| !member.client_urls.is_empty())
-        };
-        self.restore_step.is_none()
-            && outdated.iter().any(has_run)
-            && Label::decode(command).is_ok_and(|label| label.step.is_some())
     }
 
     /// Applies the start or the end of a restore. [`Restore::begin`] describes the errors.

@@ -12,16 +12,15 @@ use std::{
 };
 
 use paxos_coordination::{
-    Call, Error, Kind, MAX_CALL, MAX_REQUEST, Member, Request, Restore, Store, Stream,
+    Call, Error, Kind, MAX_CALL, Member, Request, Restore, Store, Stream,
     api::{
-        CompactionRequest, Done, Empty, Header, LeaseResponse, MemberListResponse, RangeRequest, ResponseHeader,
-        StatusResponse, Watch, WatchRequest,
+        CompactionRequest, Done, Empty, Header, LeaseResponse, RangeRequest, ResponseHeader, StatusResponse, Watch,
+        WatchRequest,
     },
     decode, withdrawal,
 };
 use paxos_kv::{Ask, Reply};
 use paxos_node::AskError;
-use paxos_process::NodeId;
 use prost::{Message, bytes::Bytes};
 use tokio::{
     select,
@@ -116,47 +115,8 @@ impl NodeHandle {
         }
 
         let request = self.new_request();
-        let attempt = || self.withdraw_on_drop(request.id, self.send(request.ask_with(kind, message)));
-        let mut result = decode(&attempt().await?);
-
-        // A write above `MAX_REQUEST` is rejected until all members have been upgraded. If the message is far smaller
-        // than that, the rejection is for a transaction's ranges instead.
-        if matches!(result, Err(Error::TooLarge)) && message.len() > MAX_REQUEST / 2 {
-            Box::pin(self.check_members_upgraded()).await?;
-            result = decode(&attempt().await?);
-        }
-        result.map_err(error_status)
-    }
-
-    /// Fails if a member runs a version that can't read large writes. Waits briefly for nodes that are still starting.
-    async fn check_members_upgraded(&self) -> Result<(), Status> {
-        let deadline = Instant::now() + UPGRADE_CHECK_TIMEOUT;
-        loop {
-            self.catch_up().await?;
-            let Reply::Members(report) = self.send(Ask::Members).await? else {
-                return Err(error_status(Error::Unreadable));
-            };
-            let MemberListResponse { members, .. } = self.call(Call::Published(Empty {})).await?;
-
-            // A node publishes that it has been upgraded when it starts.
-            let is_outdated =
-                |node: &NodeId| !members.iter().any(|member| member.id == u64::from(node.0) && member.is_updated());
-            let outdated_names: Vec<_> =
-                report.configuration.nodes().iter().filter(is_outdated).map(|node| node.to_string()).collect();
-            let Some((last, others)) = outdated_names.split_last() else { return Ok(()) };
-
-            if Instant::now() >= deadline {
-                let name_list =
-                    if others.is_empty() { last.clone() } else { format!("{} and {last}", others.join(", ")) };
-                return Err(Status::invalid_argument(format!(
-                    "{}: the limit is {MAX_REQUEST} bytes until all members have been upgraded. Start the newest \
-                     paxos-etcd on {name_list}, or use `etcdctl member remove`",
-                    Error::TooLarge
-                ))
-                .with_cause(Cause::Rejected(Error::TooLarge)));
-            }
-            sleep(POLL_INTERVAL).await;
-        }
+        let reply = self.withdraw_on_drop(request.id, self.send(request.ask_with(kind, message))).await?;
+        decode(&reply).map_err(error_status)
     }
 
     /// Adds the cluster ID and this member's ID to a response header.
@@ -410,5 +370,3 @@ pub(crate) fn error_status(error: Error) -> Status {
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The number of polls before giving up. Together they take one minute.
 const MAX_POLLS: usize = 3_000;
-/// How long to wait for a node that has just started to publish that it has been upgraded.
-const UPGRADE_CHECK_TIMEOUT: Duration = Duration::from_millis(500);

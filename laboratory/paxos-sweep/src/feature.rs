@@ -20,7 +20,8 @@ pub enum Feature {
     Snapshots,
     /// The nodes have different election timeouts.
     Uneven,
-    /// A rolling upgrade: the nodes get a new version of their state machine, one at a time.
+    /// A rolling upgrade: the nodes get a new version of their state machine, one at a time. The coordination service
+    /// has no versions, and instead sends every transaction in two halves, as it does a large write.
     Updates,
     /// Operator errors: nodes are started with incorrect options or outdated membership files.
     Slips,

@@ -108,13 +108,13 @@ impl SystemBuilder<'_> {
                 (self.task)(&HostSimulation { combination: self.combination, options, mutant: sweep_mutant });
             }
             ("etcd", ..) => {
-                let has_upgrades = self.combination.has_feature(Feature::Updates);
-                let split_threshold = if has_upgrades { CoordinationLoad::SPLIT_THRESHOLD_BYTES } else { MAX_REQUEST };
+                let has_halves = self.combination.has_feature(Feature::Updates);
+                let split_threshold = if has_halves { CoordinationLoad::SPLIT_THRESHOLD_BYTES } else { MAX_REQUEST };
                 let mut cluster = simulated::coordination_of(nodes, |id, quorums| {
                     make_member(id, quorums).halving_above(split_threshold)
                 });
-                if has_upgrades {
-                    cluster.adapt = CoordinationLoad::adapt_with_updates;
+                if has_halves {
+                    cluster.adapt = CoordinationLoad::adapt_with_halves;
                 }
                 self.submit_unscriptable(cluster);
             }

@@ -65,7 +65,7 @@ fn the_mutated_services_pass_without_their_mutants() {
         [SweepMutant::X1, SweepMutant::X2, SweepMutant::X3].map(|mutant| assert_sweep_passes(Some(mutant.protocol())));
 
     assert!(etcd_counts["withdrawn writes"] > 0, "{etcd_counts:?}");
-    assert!(etcd_counts["writes in halves"] > 0 && etcd_counts["commands refused as too new"] > 0, "{etcd_counts:?}");
+    assert!(etcd_counts["writes in halves"] > 0, "{etcd_counts:?}");
 }
 
 /// The power fails while a node keeps working during a sync, so the node may have delivered commands that aren't on its

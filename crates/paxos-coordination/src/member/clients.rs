@@ -2,11 +2,11 @@
 //! leader. Each call is decoded here and is never decoded again on this node.
 //!
 //! A request's *token* identifies the client that gets the response. A *half* is one of the two commands that carry a
-//! large write (see `halves.rs`), and an *outdated* member runs an older version of the program.
+//! large write (see `halves.rs`).
 
 use alloc::{string::ToString as _, vec::Vec};
 
-use paxos_kv::{Ask, Command, Failure, Found, Operation, Outcome, Output, Reply, members::Changeable as _};
+use paxos_kv::{Ask, Command, Found, Operation, Outcome, Output, Reply, members::Changeable as _};
 use paxos_messages::{Bytes, Slot};
 use paxos_process::{EffectsOf, Event};
 use prost::Message as _;
@@ -17,7 +17,7 @@ use crate::{
     api::{LeaseResponse, LeaseTimeToLiveResponse, StatusResponse},
     clerk::DecodedWrite,
     envelope::{Label, Notice, encode_response, unwrap_payload},
-    halves::{is_half, second_half_id},
+    halves::second_half_id,
 };
 
 impl<S: Hosted> Member<S> {
@@ -28,18 +28,6 @@ impl<S: Hosted> Member<S> {
                 if let Some(result) = self.on_call(token, bytes, out).transpose() {
                     respond(token, result, out);
                 }
-            }
-            // The leader must not propose a half or a restore step that an outdated member couldn't read.
-            Err(Ask::Execute(Command::Do { operation: Operation::Custom { command }, .. }))
-                if self.service.counters().leads && is_half(command.as_slice()) && !self.outdated().is_empty() =>
-            {
-                out.emit(Output::Answer { token, reply: Reply::Failed(Failure::ValueTooLong) });
-            }
-            Err(Ask::Execute(Command::Do { operation: Operation::Custom { command }, .. }))
-                if self.service.counters().leads
-                    && self.store().would_stop_outdated_node(self.outdated(), command.as_slice()) =>
-            {
-                out.emit(Output::Answer { token, reply: Reply::Failed(Failure::Unreadable) });
             }
             Err(service_request) => {
                 // Remember a second half, so that `on_service_reply` can tell whether it was joined with its first
@@ -152,15 +140,11 @@ impl<S: Hosted> Member<S> {
         Ok(None)
     }
 
-    /// Queues a call for sending to the leader. `bytes` is the whole encoded request. Fails if the relay rejects it, or
-    /// if a write must be split while a member is outdated.
+    /// Queues a call for sending to the leader. `bytes` is the whole encoded request. Fails if the relay rejects it.
     pub(super) fn relay_call(&mut self, token: u64, request: &Request, bytes: Bytes, call: Call) -> Result<(), Error> {
         let is_split = bytes.len() > self.settings.max_unsplit_bytes;
         if call.is_read() {
             return self.relay.add(token, request, bytes, is_split, Some(call));
-        }
-        if is_split && !self.outdated().is_empty() {
-            return Err(Error::TooLarge);
         }
 
         self.relay.add(token, request, bytes.clone(), is_split, None)?;

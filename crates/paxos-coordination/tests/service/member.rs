@@ -81,16 +81,17 @@ fn ask_with_produces_the_same_bytes_as_ask() {
 }
 
 #[test]
-fn a_split_write_requires_all_members_to_be_upgraded() {
+fn a_split_write_does_not_depend_on_what_the_members_have_published() {
     let mut cluster = Cluster::new();
     cluster.run(N2, [client_call(1, put(MAX_VALUE_LEN)), client_call(2, put(MAX_VALUE_LEN + 100))]);
     assert_eq!([1, 2].map(|id| cluster.response_revision(id)), [Ok(2), Err(Error::TooLarge)]);
 
-    // n3 restarts with an older version, which publishes its URL only once.
-    let outdated_member = api::Member { id: 3, client_urls: vec!["n3".into()], ..Default::default() };
-    cluster.run(N2, [client_call(3, Call::Publish(outdated_member))]);
-    cluster.run(N2, [client_call(4, put(MAX_VALUE_LEN)), client_call(5, put(MAX_REQUEST - 30))]);
-    assert_eq!([4, 5].map(|id| cluster.response_revision(id)), [Err(Error::TooLarge), Ok(3)]);
+    // n3 has no client URL, like a member that has been added but hasn't started yet.
+    let mut cluster = Cluster::without_introductions(true);
+    cluster.run(N2, [client_call(1, Call::introduction(N2, N2.to_string()))]);
+    cluster.run(N2, [client_call(2, put(MAX_VALUE_LEN)), client_call(3, put(MAX_REQUEST - 30))]);
+    assert_eq!([2, 3].map(|id| cluster.response_revision(id).is_ok()), [true, true]);
+    assert_eq!(cluster.members[&N1].store().revision(), 3);
 }
 
 #[test]
@@ -445,6 +446,15 @@ impl Cluster {
 
     /// Like `new`, but with automatic compaction unless `keeps_history` is true.
     fn with_keeps_history(keeps_history: bool) -> Self {
+        let mut cluster = Self::without_introductions(keeps_history);
+        for (id, node) in (10_000..).zip([N1, N3, N2]) {
+            cluster.run(node, [client_call(id, Call::introduction(node, node.to_string()))]);
+        }
+        cluster
+    }
+
+    /// Creates a cluster led by n1, whose members haven't published their client URLs.
+    fn without_introductions(keeps_history: bool) -> Self {
         let quorums = Quorums::majority(NodeSet::first(3)).unwrap();
         let new_member = |id| {
             (
@@ -460,9 +470,6 @@ impl Cluster {
             Self { members: [N1, N2, N3].map(new_member).into(), sent: Vec::new(), replies: BTreeMap::new() };
 
         cluster.run(N1, [Event::Request(Campaign)]);
-        for (id, node) in (10_000..).zip([N1, N3, N2]) {
-            cluster.run(node, [client_call(id, Call::introduction(node, node.to_string()))]);
-        }
         cluster
     }
 

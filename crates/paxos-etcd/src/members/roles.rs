@@ -33,7 +33,7 @@ pub(crate) async fn publish_and_promote(node: NodeHandle) {
     let url = node.shared.running.advertised.clone();
 
     let publish = async || {
-        // Publish even during a restore, because a restore can't load a large value until every node has published.
+        // Publish even during a restore, because a leader on 0.13.0 or earlier loads large values only after that.
         if let Err(failure) = node.catch_up().await
             && !failure.has_cause(Cause::Restoring)
         {

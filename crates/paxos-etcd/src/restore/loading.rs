@@ -15,8 +15,8 @@ use std::{
 use anyhow::{Context as _, anyhow, bail, ensure};
 use paxos_coordination::{Call, Difference, Error, Load, Request, Restore, Store, api::Empty, decode};
 use paxos_kv::{
-    Failure, Found, Operation, Outcome, Reply,
-    client::{self, Address, Client, Config},
+    Found, Operation, Outcome, Reply,
+    client::{Address, Client, Config},
 };
 use paxos_process::NodeId;
 use paxos_server::{
@@ -66,10 +66,6 @@ impl TargetCluster {
                     }
                     None => Ok(()),
                 };
-            }
-            // The leader knows of a member that last ran a release without these steps, and hasn't restarted since.
-            Err(error) if matches!(error.downcast_ref(), Some(client::Error::Failed(Failure::Unreadable))) => {
-                bail!(OLD_MEMBER_ERROR)
             }
             result => result?,
         }
@@ -174,4 +170,3 @@ impl std::error::Error for Mismatch {}
 
 /// How many times one run reloads missing keys and leases before it gives up.
 const MAX_RETRIES: usize = 2;
-const OLD_MEMBER_ERROR: &str = "a member last ran a release older than 0.6.0. Start every member with this release";

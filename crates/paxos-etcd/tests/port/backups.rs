@@ -4,18 +4,14 @@ use std::{fs, io::Write as _, num::NonZeroU64, process::Command, time::UNIX_EPOC
 
 use paxos_coordination::{
     Call, Load, Request, Restore,
-    api::{
-        AlarmRequest, CompactionRequest, DeleteRangeRequest, Empty, KeyValue, LeaseGrantRequest, Member, PutRequest,
-        alarm,
-    },
+    api::{AlarmRequest, CompactionRequest, DeleteRangeRequest, Empty, KeyValue, LeaseGrantRequest, PutRequest, alarm},
 };
 use paxos_kv::{Found, Operation, Outcome, client::blocking::Client};
-use paxos_process::NodeId;
 use prost::Message as _;
 
 use crate::{
     DEFAULT_HEADER, END_STREAM, HEADERS, Node, PROGRAM, connect_http2, encode_empty_call, http_get,
-    initial_window_frame, read_frame, read_response, request_response, wait_for_text, window_update_frame,
+    initial_window_frame, read_frame, request_response, wait_for_text, window_update_frame,
 };
 
 #[test]
@@ -133,20 +129,8 @@ fn a_restore_fails_until_the_cluster_has_all_keys_and_leases() {
     execute(&incomplete_node, restore_steps.end(UNIX_EPOCH.elapsed().unwrap()));
     assert_restore_prints(&incomplete_node, "finished, but the cluster is missing 1 key and 1 lease");
 
-    // Wait until the node has published its client URL. Then publish a URL the way the first release did, which makes
-    // the node look outdated.
-    let list_members =
-        || read_response(&conflicting_node.start_call("/etcdserverpb.Cluster/MemberList", DEFAULT_HEADER, &Empty {}));
-    wait_for_text(&conflicting_node.client_address.to_string(), || String::from_utf8_lossy(&list_members()).into());
-    execute(
-        &conflicting_node,
-        to_operation(Call::Publish(Member { id: 1, client_urls: vec!["n1".into()], ..Member::default() })),
-    );
-    assert_restore_prints(&conflicting_node, "a member last ran a release older than 0.6.0");
-
     // An interrupted restore has loaded a key that isn't in the backup.
     let kv = KeyValue { key: "other".into(), create_revision: 2, mod_revision: 2, version: 1, ..Default::default() };
-    execute(&conflicting_node, to_operation(Call::introduction(NodeId(1), "n1".into())));
     execute(&conflicting_node, restore_steps.begin(2));
     execute(&conflicting_node, to_operation(Call::Load(Load { revision: 2, leases: Vec::new(), kvs: vec![kv] })));
     assert_restore_prints(&conflicting_node, "it contains different keys or leases");

@@ -11,7 +11,7 @@ mod watcher;
 use std::{collections::BTreeMap, hash::Hash, time::Duration};
 
 use paxos_coordination::{
-    Call, Error, Hosted, Member, Request, TICK,
+    Call, Hosted, Member, Request, TICK,
     api::{
         CompactionRequest, Compare, DeleteRangeRequest, Done, Id, LeaseGrantRequest, Operation, PutRequest,
         RangeRequest, TxnRequest, compare,
@@ -104,9 +104,8 @@ pub struct CoordinationLoad {
     operator: Operator,
     /// The optional features that are enabled for this run.
     mix: Mix,
-    /// Whether the run simulates a rolling upgrade, in which the nodes announce one by one that they have been
-    /// upgraded.
-    simulates_upgrade: bool,
+    /// Whether the members split every transaction into two halves.
+    splits_transactions: bool,
     /// The time at which the faults ended.
     faults_ended_at: Option<Duration>,
 }
@@ -134,7 +133,7 @@ impl CoordinationLoad {
             observations: Observations::default(),
             operator: Operator::default(),
             mix: Mix::default(),
-            simulates_upgrade: false,
+            splits_transactions: false,
             faults_ended_at: None,
         }
     }
@@ -152,12 +151,11 @@ impl CoordinationLoad {
         !self.mix.aims.is_empty()
     }
 
-    /// A value for [`Cluster::adapt`] that also simulates a rolling upgrade. Use it with members that
-    /// [split](Member::halving_above) writes larger than [`SPLIT_THRESHOLD_BYTES`](Self::SPLIT_THRESHOLD_BYTES). They
-    /// reject transactions until the workload has marked all of them as upgraded.
-    pub fn adapt_with_updates(&mut self, mix: &Mix) {
+    /// A value for [`Cluster::adapt`] that also counts the writes that were sent in halves. Use it with members that
+    /// [split](Member::halving_above) writes larger than [`SPLIT_THRESHOLD_BYTES`](Self::SPLIT_THRESHOLD_BYTES).
+    pub fn adapt_with_halves(&mut self, mix: &Mix) {
         self.adapt(mix);
-        self.simulates_upgrade = true;
+        self.splits_transactions = true;
     }
 
     /// Returns the number of events of each kind, which shows what the run has exercised.
@@ -265,14 +263,6 @@ impl CoordinationLoad {
         requests.push(self.start_call(now, node, call));
         requests.extend(self.maybe_withdraw_write());
 
-        // During a rolling upgrade, occasionally mark one more member as upgraded.
-        if self.simulates_upgrade
-            && let Some(old_member) = world.process(node).member().outdated().iter().next()
-            && self.rng.random_bool(0.3)
-        {
-            requests.push(self.start_call(now, node, Call::introduction(old_member, old_member.to_string())));
-        }
-
         // If the nodes follow different leaders, one of those has been deposed. Only a read in this window can be
         // stale.
         let leader_of = |id| world.process(id).member().service().replica().leader();
@@ -296,15 +286,6 @@ impl CoordinationLoad {
         }
         if let Some(request) = rare_requests.into_iter().nth(self.rng.random_range(0..150)) {
             requests.push((node, request));
-        }
-    }
-
-    /// Counts the transactions that succeed during a rolling upgrade, and the calls that are rejected as too new.
-    fn tally_upgrade_response(&mut self, call: &Call, reply: &paxos_kv::Reply) {
-        match (call, decode::<Done>(reply)) {
-            (Call::Txn(_), Ok(_)) => self.observations.add_to_tally("writes in halves", 1),
-            (_, Err(Error::TooLarge)) => self.observations.add_to_tally("commands refused as too new", 1),
-            _ => {}
         }
     }
 }
@@ -355,8 +336,8 @@ impl<P: Coordinator> Load<P> for CoordinationLoad {
                     }
                 }
                 Some(PendingCall { sent_at, call, .. }) => {
-                    if self.simulates_upgrade {
-                        self.tally_upgrade_response(&call, reply);
+                    if self.splits_transactions && matches!(call, Call::Txn(_)) && decode::<Done>(reply).is_ok() {
+                        self.observations.add_to_tally("writes in halves", 1);
                     }
                     self.observations.on_call_finished(sent_at, &call, Some((now, reply)));
                 }
