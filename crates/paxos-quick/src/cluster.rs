@@ -118,6 +118,9 @@ impl Cluster {
             if let Some(port) = self.port {
                 LocalCluster::check_ports(node_count, port)?;
             }
+            if let Some(directory) = &self.record {
+                LocalCluster::check_recordings(node_count, directory)?;
+            }
         }
         let tls = self.tls_settings(existing.as_ref()).map_err(invalid)?;
         let etcd_program = self.etcd.as_ref().map_or(Ok(None), |etcd| etcd.prepare(existing.as_ref(), node_count))?;

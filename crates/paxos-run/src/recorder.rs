@@ -12,6 +12,9 @@
 //!  "disk":"manual","loopback":"in-flight","options":{},"node":"n1"}
 //! ```
 //!
+//! A real node adds `node_data_id`, the random number that identifies its data directory, if it has one. This lets it
+//! recognise its own recording when it restarts.
+//!
 //! Every other line has the keys `ev` (the kind of event) and `node`, as well as `at_ns` if the run has a clock. Some
 //! lines also have `text`, which gives the same information in human-readable form.
 //!
@@ -83,13 +86,18 @@ impl<W: Write> Recorder<W> {
     }
 
     /// Starts recording a real node, from its startup until it stops. `record_count` is the number of records that the
-    /// node found on disk.
-    pub fn of_node<I>(out: W, header: &Header<I>, node: NodeId, record_count: usize) -> Self {
+    /// node found on disk, and `data_id` identifies its data directory.
+    pub fn of_node<I>(out: W, header: &Header<I>, node: NodeId, record_count: usize, data_id: Option<&str>) -> Self {
         let start_time = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let clock = Clock::Real { start_time, start_instant: Instant::now() };
 
+        let mut meta = meta_line(header, Some(node));
+        if let Some(data_id) = data_id {
+            meta["node_data_id"] = json!(data_id);
+        }
+
         let mut recorder = Self { lines: JsonLines::new(out), clock };
-        recorder.lines.write(&meta_line(header, Some(node)));
+        recorder.lines.write(&meta);
         recorder.event(node, json!({"ev": "start", "records": record_count}));
         recorder
     }

@@ -78,6 +78,11 @@ pub(super) enum Rejection {
 }
 
 impl DataIds {
+    /// This node's data ID.
+    pub const fn own_id(&self) -> DataId {
+        self.own_id
+    }
+
     /// Whether this node assumes that it has lost its data, although no peer has shown that it ever had any. This is
     /// the case after a start with neither data nor `--new-cluster`, and the node may in fact belong to a new cluster.
     pub fn is_loss_unproved(&self) -> bool {

@@ -13,7 +13,7 @@ use std::{
 pub use paxos_host::origin::Origin;
 use paxos_host::{
     cluster_id::DataId,
-    peers::{DataIds, KnownIds},
+    peers::{DataDirectory as _, DataIds, KnownIds},
 };
 use paxos_process::{NodeId, NodeSet};
 use tokio::sync::SetOnce;
@@ -58,6 +58,17 @@ impl KnownNodes {
     #[must_use]
     pub fn exist_in(directory: impl AsRef<Path>) -> bool {
         id_files::known_nodes_path(directory.as_ref()).exists()
+    }
+
+    /// Reads `node`'s own data ID from `directory` without creating one. Returns `None` if it has none.
+    ///
+    /// # Errors
+    ///
+    /// If the file cannot be read or its contents are invalid.
+    #[doc(hidden)]
+    pub fn data_id_in(directory: &Path, node: NodeId) -> io::Result<Option<DataId>> {
+        let files = IdFiles { node, directory: directory.into() };
+        Ok(files.data_ids()?.map(|ids| ids.own_id()))
     }
 
     /// Returns whether the data ID file in `directory` records a data loss that no peer has confirmed. Returns false if

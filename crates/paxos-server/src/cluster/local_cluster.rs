@@ -39,6 +39,7 @@ use crate::{
     Protocol,
     data::members_file::as_toml,
     data::members_file::{MEMBERS_FILE, MembersFile, update_members},
+    data::run_file::check_unused,
     options::args::{self, called},
     os::lines::end_last_line,
 };
@@ -334,6 +335,18 @@ impl LocalCluster {
         Ok(())
     }
 
+    /// Checks that a new cluster of `node_count` nodes can record its runs in `directory`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the file of one of the nodes is already in use.
+    pub fn check_recordings(node_count: u8, directory: &Path) -> anyhow::Result<()> {
+        for node in NodeSet::first(node_count) {
+            check_unused(&run_file(directory, node), node)?;
+        }
+        Ok(())
+    }
+
     /// Returns the last message in a node's log file, including its `help:` and `note:` lines. The message may come
     /// from an earlier run of the node.
     pub fn last_log_message(&self, id: NodeId) -> String {
@@ -401,7 +414,7 @@ impl LocalCluster {
     /// The files in which the nodes record their runs. The list is empty if recording is disabled.
     pub fn runs(&self) -> Vec<PathBuf> {
         let Some(directory) = &self.record else { return Vec::new() };
-        self.members.keys().map(|id| directory.join(format!("{id}.run"))).collect()
+        self.members.keys().map(|id| run_file(directory, *id)).collect()
     }
 
     /// The configuration for clients of this cluster.
@@ -431,10 +444,15 @@ impl Nodes for LocalCluster {
             .stdout(Stdio::piped())
             .stderr(log);
         if let Some(directory) = &self.record {
-            command.arg("--record").arg(directory.join(format!("{node}.run")));
+            command.arg("--record").arg(run_file(directory, node));
         }
         Ok(())
     }
+}
+
+/// The file in `directory` in which `node` records its runs.
+fn run_file(directory: &Path, node: NodeId) -> PathBuf {
+    directory.join(format!("{node}.run"))
 }
 
 /// Reads `cluster.toml`, and also returns its path for use in error messages.

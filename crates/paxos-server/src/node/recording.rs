@@ -1,21 +1,27 @@
 //! Records a node's run to a file in the `paxos-run/1` format, so that it can be replayed. A recording holds the events
 //! that the protocol handles, its outputs and its disk operations.
 
-use std::{collections::BTreeMap, fmt::Display, fs::File, io::Read as _, path::Path, sync::Arc};
+mod history;
 
-use anyhow::{Context as _, bail, ensure};
+use std::{collections::BTreeMap, fmt::Display, fs::File, path::Path, sync::Arc};
+
+use anyhow::{Context as _, ensure};
 use paxos_messages::Observed;
-use paxos_node::Observer;
+use paxos_node::{KnownNodes, Observer};
 use paxos_process::{EventOf, NodeId, NodeSet, TimerOp};
 use paxos_quorums::Quorums;
 use paxos_run::{Header, Recorder};
 use paxos_wal::private_file;
 use serde::Serialize;
-use serde_json::{Value, json};
+use serde_json::json;
 use tracing::error;
 
-use super::owner::Owner;
-use crate::os::lines::end_last_line;
+use self::history::History;
+use super::{owner::Owner, settings::Settings};
+use crate::{
+    data::run_file::{CHOOSE_ANOTHER_FILE, earlier_header},
+    os::lines::end_last_line,
+};
 
 /// An observer that records a node's events and then forwards them to an inner observer.
 pub(crate) struct RecordingObserver<O> {
@@ -34,23 +40,41 @@ impl<O> RecordingObserver<O> {
     /// Creates an observer that appends this run to `file`. `protocol`, `quorums` and `options` go into the recording's
     /// header. `record_count` is the number of log records that the node recovered from its earlier runs.
     ///
+    /// If the recording doesn't lead up to this data, appending would spoil its replay. The node then runs without
+    /// recording, because it must still be able to restart after a power cut or to recover from a lost disk.
+    ///
     /// # Errors
     ///
     /// Fails if the file cannot be written or holds something else, or if the header is invalid.
     pub(crate) fn appending_to(
         file: &Path,
         (protocol, quorums, options): (&str, Quorums, BTreeMap<String, u64>),
-        node: NodeId,
+        settings: &Settings,
         record_count: usize,
         owner: Arc<dyn Owner>,
         inner: O,
     ) -> anyhow::Result<Self> {
         // By now, the node may have created one of its own files under this name.
+        let node = settings.id;
         check_contents(file, node, protocol, &quorums)?;
+
+        let data_id = read_data_id(&settings.data_dir, node)?;
+        if !History::read(file)?.leads_to(data_id.as_deref(), record_count) {
+            let message = format!(
+                "cannot continue the recording in {}, because it doesn't lead up to the data that {node} has now\n\
+                 help: choose another path for --record. Only a recording that goes back to the first start of a node \
+                 can be replayed",
+                file.display()
+            );
+            error!(target: "paxos::node", %node, "{message}");
+            owner.on_recording_failure(&message);
+            return Ok(Self::disabled(node, inner));
+        }
 
         let output = open_for_append(file).with_context(|| format!("cannot write {}", file.display()))?;
         let header: Header = Header { quorums, options, ..Header::new(protocol, member_count(&quorums))? };
-        Ok(Self { node, recorder: Some((Recorder::of_node(output, &header, node, record_count), owner)), inner })
+        let recorder = Recorder::of_node(output, &header, node, record_count, data_id.as_deref());
+        Ok(Self { node, recorder: Some((recorder, owner)), inner })
     }
 
     /// Records an event. If the file cannot be written, the node stops recording but keeps running, so that its clients
@@ -93,6 +117,12 @@ pub(crate) fn check_recordable(
     check_contents(file, node, protocol, quorums)
 }
 
+/// Returns the ID of the data in `data_dir` in hexadecimal, or `None` if it has none.
+fn read_data_id(data_dir: &Path, node: NodeId) -> anyhow::Result<Option<String>> {
+    let data_id = KnownNodes::data_id_in(data_dir, node).with_context(|| format!("cannot read {node}'s data ID"))?;
+    Ok(data_id.map(|bytes| format!("{:032x}", u128::from_be_bytes(bytes))))
+}
+
 /// Checks that appending to `path` can't damage anything: the file must be new or empty, or a recording of `node` with
 /// the same protocol and members.
 fn check_contents(path: &Path, node: NodeId, protocol: &str, quorums: &Quorums) -> anyhow::Result<()> {
@@ -106,45 +136,6 @@ fn check_contents(path: &Path, node: NodeId, protocol: &str, quorums: &Quorums) 
     );
     Ok(())
 }
-
-/// Returns the first complete header in the recording at `path`, or `None` if the file is new or has none yet.
-///
-/// # Errors
-///
-/// Fails if the file holds anything but a recording of `node`.
-fn earlier_header(path: &Path, node: NodeId) -> anyhow::Result<Option<Value>> {
-    if !path.is_file() {
-        return Ok(None);
-    }
-
-    let mut start = Vec::new();
-    File::open(path)
-        .and_then(|file| file.take(MAX_HEADER_BYTES).read_to_end(&mut start))
-        .with_context(|| format!("cannot read {}", path.display()))?;
-
-    for line in start.split(|byte| *byte == b'\n').filter(|line| !line.is_empty()) {
-        match serde_json::from_slice::<Value>(line) {
-            Ok(header) if header["format"] == "paxos-run/1" && header["node"] == node.to_string() => {
-                return Ok(Some(header));
-            }
-            // A crash or a full disk cut this header short, and the next run started on a new line.
-            Err(error) if error.is_eof() && line.starts_with(HEADER_START) => {}
-            _ => bail!(
-                "cannot append to {}, because it isn't a recording of {node}\n{CHOOSE_ANOTHER_FILE}",
-                path.display()
-            ),
-        }
-    }
-    Ok(None)
-}
-
-const CHOOSE_ANOTHER_FILE: &str = "help: move the file away, or choose another path for --record";
-
-/// The first bytes of every header.
-const HEADER_START: &[u8] = br#"{"disk":"#;
-
-/// Far more than the first line of a recording needs.
-const MAX_HEADER_BYTES: u64 = 1 << 16;
 
 fn member_count(quorums: &Quorums) -> u8 {
     u8::try_from(quorums.members().len()).unwrap_or(0)

@@ -9,8 +9,8 @@ use std::{net::SocketAddr, time::Duration};
 
 use paxos_catalogue::{Make, StoreNode, Tuning, Visitor, enter, enter_with};
 use paxos_host::start::{
-    DiscoveredPeer, DiskState, LeaderRequest, NextAction, OpenPlan, Options, PeerStatus, REPLACEMENT_CHECK_TIMEOUT,
-    Refusal, Step, StepResults, after_run, is_replaced, next_step,
+    DiscoveredPeer, DiskState, Intent, LeaderRequest, LogState, NextAction, OpenPlan, Options, PeerStatus,
+    REPLACEMENT_CHECK_TIMEOUT, Refusal, Step, StepResults, after_run, is_replaced, next_step,
 };
 use paxos_kv::{Custom, NodePart, Program, StateMachine};
 use paxos_node::Beginning;
@@ -19,7 +19,7 @@ use tracing::warn;
 use crate::{
     NodeError,
     backup::{Backup, state_digest::DigestFunctions},
-    data::{markers, members_file::MembersFile},
+    data::{markers, members_file::MembersFile, run_file},
     node::target::advice_for,
     node::{recording, settings::Settings},
     options::advice::with_old_copy_advice,
@@ -105,6 +105,12 @@ impl Lifecycle {
         let options = facts::start_options(&host.settings);
         let disk = facts::inspect_disk(&host.settings)?;
         facts::check_no_unfinished_restore(&host.settings, &disk)?;
+
+        let creates_cluster =
+            disk.log == LogState::Absent && matches!(options.intent, Intent::NewCluster | Intent::FromBackup);
+        if creates_cluster && let Some(file) = &host.settings.config.record {
+            run_file::check_unused(file, options.node).map_err(|error| NodeError::Config(format!("{error:#}")))?;
+        }
 
         Ok(Self {
             host,

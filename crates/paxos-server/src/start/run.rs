@@ -221,6 +221,5 @@ fn with_recording(
     let options = options.chain(includes_pipeline.then_some(pipeline));
 
     let header = (settings.protocol.script_name(), settings.quorums, options.collect());
-    RecordingObserver::appending_to(file, header, settings.id, record_count, owner.clone(), inner)
-        .map_err(NodeError::disk)
+    RecordingObserver::appending_to(file, header, settings, record_count, owner.clone(), inner).map_err(NodeError::disk)
 }

@@ -23,7 +23,7 @@ struct NodeRecorders {
 
 impl NodeRecorders {
     fn new() -> Self {
-        let new_recorder = |id| Recorder::of_node(Vec::new(), &basic_header(), id, 0);
+        let new_recorder = |id| Recorder::of_node(Vec::new(), &basic_header(), id, 0, None);
         Self { by_node: (1..=3).map(NodeId).map(|id| (id, new_recorder(id))).collect() }
     }
 
@@ -39,7 +39,7 @@ impl NodeRecorders {
     /// Records that a killed node has restarted and found `records` records on its disk.
     fn restart(&mut self, id: NodeId, records: usize) {
         let file = self.finish(id);
-        self.by_node.insert(id, Recorder::of_node(file, &basic_header(), id, records));
+        self.by_node.insert(id, Recorder::of_node(file, &basic_header(), id, records, None));
     }
 
     /// Parses the recordings, and sets two nodes' clocks back by several seconds.
@@ -208,7 +208,7 @@ fn an_incomplete_line_is_accepted_only_at_the_end_or_before_a_restart() {
 
     let mut restarted = torn_recording.to_vec();
     restarted.push(b'\n');
-    let restarted = Recorder::of_node(restarted, &basic_header(), N1, 5).finish().unwrap();
+    let restarted = Recorder::of_node(restarted, &basic_header(), N1, 5, None).finish().unwrap();
     let restarted_run = Run::read(restarted.as_slice()).unwrap();
     assert_eq!(restarted_run.inputs.len(), input_count, "all but the torn line, and a start");
 
