@@ -9,12 +9,13 @@ use std::{hash::Hash, io, path::PathBuf, process::ExitCode};
 use anyhow::Context as _;
 use clap::Args;
 use paxos_catalogue::StoreNode;
+use paxos_judge::Verdict;
 use paxos_process::NodeSet;
 use paxos_server::logging::colours;
 use paxos_sim::{Diagram, Happening, Header, Invariant, Script, ScriptError, Scriptable, Watch, World, panics};
 use paxos_text::{MAX_TEXT, lines, read_file, without_comment};
 use serde::{Serialize, de::DeserializeOwned};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::{
     Laboratory,
@@ -74,14 +75,15 @@ impl Run {
         }
 
         let header = Header { mutant: None, ..script.header.clone() };
-        let replay = Replay { command: &self, script: &script };
+        let replay = Replay { command: &self, script: &script, history: None };
         let replayed = run_in_world(&header, WithoutStores(replay))
             .map_err(|problem| invalid(format_args!("{file_name}: {problem}")))?;
         // `None` means that the script is for a key-value store.
         replayed.unwrap_or_else(|| (laboratory.replay)(&self, &text))
     }
 
-    /// Replays `script` in `world`, checking the given `invariants`, and prints the script with its diagram.
+    /// Replays `script` in `world`, checking the given `invariants`, and prints the script with its diagram. `history`
+    /// is the result of checking the responses to its clients, if they were checked.
     ///
     /// # Errors
     ///
@@ -91,6 +93,7 @@ impl Run {
         script: &Script,
         world: World<P>,
         invariants: &[Invariant],
+        history: Option<&HistoryCheck>,
     ) -> anyhow::Result<ExitCode> {
         self.replay_and_print(script, world.setting().quorums.members(), &|script, diagram| {
             let mut has_events = false;
@@ -113,12 +116,13 @@ impl Run {
                 panic,
                 panic_explanation,
                 has_events,
+                history: history.cloned(),
             })
         })
     }
 
-    /// Runs `replay` on the script, prints the outcome and returns the exit code, which is 1 if an invariant is
-    /// violated, a process panics or the run's result isn't the expected one, and [`UNDECIDED`] if nothing happened.
+    /// Runs `replay` on the script, prints the outcome and returns the exit code, which is 1 if a check fails, a
+    /// process panics or the run's result isn't the expected one, and [`UNDECIDED`] if there is no verdict.
     fn replay_and_print(
         &self,
         script: &Script,
@@ -156,40 +160,58 @@ impl Run {
         let diagram_text =
             if replayed.panic.is_some() { panics::abridge(diagram.text()) } else { diagram.text().to_owned() };
         if self.json {
-            let as_json = |(invariant, line): &(Invariant, _)| json!({"invariant": invariant.name(), "line": line});
-            let violated: Vec<_> = replayed.violated.iter().map(as_json).collect();
-            let mut output = json!({"script": replayed.text, "diagram": diagram_text, "violated": violated});
-            if exit_code == UNDECIDED {
-                output["verdict"] = "undecided".into();
-            }
-            if let Some(ScriptError { line, what }) = replayed.panic {
-                output["panic"] = json!({"message": what, "line": line});
-            }
-            say(output);
+            say(replayed.to_json(&diagram_text));
             return Ok(ExitCode::from(exit_code));
         }
 
-        say(replayed.text);
+        say(&replayed.text);
         if !self.no_diagram {
             say(&diagram_text);
             if exit_code == 0 {
                 say(HELD_MESSAGE);
+            } else if replayed.history.as_ref().is_some_and(HistoryCheck::is_violated) {
+                say(format_args!("violates {LINEARIZABILITY}"));
             }
         }
-        if exit_code == UNDECIDED {
-            on_stderr(format_args!("undecided: nothing happened, so there was nothing to check\n{ADD_REQUEST_HELP}"));
-        }
-        for ((invariant, line), explanation) in replayed.violated.iter().zip(&replayed.explanations) {
-            on_stderr(format_args!("violated: {invariant}, starting at line {line}\n{}", invariant_note(*invariant)));
-            print_explanation(explanation);
-        }
-        if let Some(ScriptError { line, what }) = replayed.panic {
-            on_stderr(format_args!("panicked at line {line}: {what}\n{PANIC_NOTE}"));
-            print_explanation(&replayed.panic_explanation);
-        }
+        replayed.print_problems();
         Ok(ExitCode::from(exit_code))
     }
 }
+
+/// The result of checking that a run's client history is linearizable.
+#[derive(Clone)]
+pub struct HistoryCheck {
+    /// The verdict on the whole history.
+    pub verdict: Verdict,
+    /// For a violation, the script's first line after which the history isn't linearizable.
+    pub line: usize,
+}
+
+impl HistoryCheck {
+    /// Whether the history isn't linearizable.
+    #[must_use]
+    pub const fn is_violated(&self) -> bool {
+        matches!(self.verdict, Verdict::NotLinearizable(_))
+    }
+
+    /// Whether the checker couldn't reach a verdict.
+    #[must_use]
+    pub const fn is_undecided(&self) -> bool {
+        matches!(self.verdict, Verdict::Undecided { .. })
+    }
+
+    /// Explains the verdict on standard error, unless the history is linearizable.
+    pub fn print_problem(&self) {
+        match &self.verdict {
+            Verdict::NotLinearizable(reason) => on_stderr(format_args!("violated: {LINEARIZABILITY}\nnote: {reason}")),
+            Verdict::Undecided { .. } => on_stderr(&self.verdict),
+            Verdict::Linearizable { .. } => {}
+        }
+    }
+}
+
+/// The name under which a [`HistoryCheck`] is listed among the violated invariants.
+pub const LINEARIZABILITY: &str = "linearizability";
 
 /// Prints the result of [`Script::explain`], which is empty if the run doesn't establish a cause.
 fn print_explanation(explanation: &str) {
@@ -241,16 +263,53 @@ struct Replayed {
     panic_explanation: String,
     /// Whether any command had an effect. For example, `stabilize` has none in an idle cluster.
     has_events: bool,
+    history: Option<HistoryCheck>,
 }
 
 impl Replayed {
-    const fn exit_code(&self) -> u8 {
-        if self.panic.is_some() || !self.violated.is_empty() {
+    fn exit_code(&self) -> u8 {
+        let history = self.history.as_ref();
+        if self.panic.is_some() || !self.violated.is_empty() || history.is_some_and(HistoryCheck::is_violated) {
             1
-        } else if self.has_events {
-            0
-        } else {
+        } else if !self.has_events || history.is_some_and(HistoryCheck::is_undecided) {
             UNDECIDED
+        } else {
+            0
+        }
+    }
+
+    fn to_json(&self, diagram: &str) -> Value {
+        let as_json = |(invariant, line): &(Invariant, _)| json!({"invariant": invariant.name(), "line": line});
+        let mut violated: Vec<_> = self.violated.iter().map(as_json).collect();
+        if let Some(history) = self.history.as_ref().filter(|history| history.is_violated()) {
+            violated.push(json!({"invariant": LINEARIZABILITY, "line": history.line}));
+        }
+
+        let mut output = json!({"script": self.text, "diagram": diagram, "violated": violated});
+        if self.exit_code() == UNDECIDED {
+            output["verdict"] = "undecided".into();
+        }
+        if let Some(ScriptError { line, what }) = &self.panic {
+            output["panic"] = json!({"message": what, "line": line});
+        }
+        output
+    }
+
+    /// Explains on standard error why the exit code isn't 0.
+    fn print_problems(&self) {
+        if self.exit_code() == UNDECIDED && !self.has_events {
+            on_stderr(format_args!("undecided: nothing happened, so there was nothing to check\n{ADD_REQUEST_HELP}"));
+        }
+        for ((invariant, line), explanation) in self.violated.iter().zip(&self.explanations) {
+            on_stderr(format_args!("violated: {invariant}, starting at line {line}\n{}", invariant_note(*invariant)));
+            print_explanation(explanation);
+        }
+        if let Some(ScriptError { line, what }) = &self.panic {
+            on_stderr(format_args!("panicked at line {line}: {what}\n{PANIC_NOTE}"));
+            print_explanation(&self.panic_explanation);
+        }
+        if let Some(history) = &self.history {
+            history.print_problem();
         }
     }
 }
@@ -267,6 +326,8 @@ pub struct Replay<'a> {
     pub command: &'a Run,
     /// The script to replay.
     pub script: &'a Script,
+    /// The result of checking the script's client history, if it was checked.
+    pub history: Option<HistoryCheck>,
 }
 
 impl WorldTask for Replay<'_> {
@@ -277,10 +338,11 @@ impl WorldTask for Replay<'_> {
     where
         P: Scriptable<Message: Serialize + DeserializeOwned> + Hash,
     {
+        let history = self.history.as_ref();
         if self.command.correct {
-            return self.command.replay(&self.script.corrected(new_world()), new_world(), &spec.invariants);
+            return self.command.replay(&self.script.corrected(new_world()), new_world(), &spec.invariants, history);
         }
-        self.command.replay(self.script, new_world(), &spec.invariants)
+        self.command.replay(self.script, new_world(), &spec.invariants, history)
     }
 }
 

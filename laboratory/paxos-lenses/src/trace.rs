@@ -6,7 +6,7 @@ mod input;
 mod output_file;
 
 use std::{
-    fs,
+    fmt, fs,
     path::{Path, PathBuf},
     process::ExitCode,
 };
@@ -17,18 +17,21 @@ use paxos_quick::{
     checks::counted,
     flags::trace::{NO_TRACES_ERROR, OutputFormat, TraceCommand, supports_traces},
     output::{self, UNDECIDED, invalid, on_stderr},
-    replay::{HELD_MESSAGE, invariant_note, with_failed_command},
+    replay::{HELD_MESSAGE, HistoryCheck, LINEARIZABILITY, PANIC_NOTE, invariant_note, with_failed_command},
     worlds::{ProcessSpec, WorldTask},
 };
 use paxos_quorums::Quorums;
 use paxos_sim::{
-    Diagram, Happening, Header, Invariant, Script, Scriptable, SlotVoters, Trace, Watch, World, write_path,
+    Diagram, Happening, Header, Invariant, Script, ScriptError, Scriptable, SlotVoters, Trace, Watch, World, write_path,
 };
 use paxos_text::{LineError, MAX_TEXT};
 use paxos_trace::{Mermaid, Recorder, ReplayError, SpaceTime, replay_first, rust_test};
 use serde::{Serialize, de::DeserializeOwned};
 
-use paxos_play::worlds::run_in_world;
+use paxos_play::{
+    scripts::{check_client_history, store_mutant},
+    worlds::run_in_world,
+};
 
 use crate::reporting::check_writable;
 use input::{Input, MAX_RECORDED_BYTES, Source};
@@ -48,6 +51,10 @@ pub(crate) fn run(flags: &TraceCommand) -> anyhow::Result<ExitCode> {
             on_stderr("undecided: the run has no steps, so nothing was checked or written");
             return Ok(ExitCode::from(UNDECIDED));
         }
+        Err(error) if error.is::<UnmetExpectation>() => {
+            on_stderr(format_args!("{first_file}: {error}"));
+            return Ok(ExitCode::from(1));
+        }
         Err(error) => match describe_unreadable_run(&error, &flags.files) {
             Some(problem) => return Err(invalid(problem).into()),
             None => return Err(error),
@@ -59,19 +66,7 @@ pub(crate) fn run(flags: &TraceCommand) -> anyhow::Result<ExitCode> {
         None => output::write(&converted.output).context("cannot write to standard output")?,
     }
 
-    if converted.violated_invariants.is_empty() {
-        match converted.step_count {
-            Some(step_count) => {
-                let steps = counted(step_count, "step");
-                on_stderr(format_args!("held: every invariant was satisfied in a run of {steps}"));
-            }
-            None => on_stderr(HELD_MESSAGE),
-        }
-    }
-    for invariant in &converted.violated_invariants {
-        on_stderr(format_args!("violated: {invariant}\n{}", invariant_note(*invariant)));
-    }
-    Ok(ExitCode::from(u8::from(!converted.violated_invariants.is_empty())))
+    Ok(ExitCode::from(converted.report_verdict()))
 }
 
 /// Rejects the combinations of input and output format that can't be converted.
@@ -134,7 +129,7 @@ pub(crate) fn check_recorded_runs(
     flags.to = Some(format);
     let result = run_in_world(&header, flags.correct, Conversion { flags: &flags, header: &header, source });
     let converted = result.map_err(anyhow::Error::msg)??.context("the recordings have no steps")?;
-    let Converted { output, step_count, violated_invariants: violated } = converted;
+    let Converted { output, step_count, violated_invariants: violated, .. } = converted;
     let step_count = step_count.context("expected a node's recorded run, but found a script")?;
 
     if format == OutputFormat::Tla {
@@ -191,6 +186,60 @@ struct Converted {
     /// The number of steps in a recorded run. `None` for a script, where one command can take many steps.
     step_count: Option<usize>,
     violated_invariants: Vec<Invariant>,
+    /// The result of checking the client history, if it was checked.
+    history: Option<HistoryCheck>,
+    /// The line of a script at which a process panicked, with the panic's message.
+    panic: Option<ScriptError>,
+}
+
+impl Converted {
+    /// The names of the checks that failed.
+    fn violations(&self) -> Vec<&'static str> {
+        let mut names: Vec<_> = self.violated_invariants.iter().map(|invariant| invariant.name()).collect();
+        if self.history.as_ref().is_some_and(HistoryCheck::is_violated) {
+            names.push(LINEARIZABILITY);
+        }
+        names
+    }
+
+    /// Prints the verdict on standard error, and returns the exit code.
+    fn report_verdict(&self) -> u8 {
+        for invariant in &self.violated_invariants {
+            on_stderr(format_args!("violated: {invariant}\n{}", invariant_note(*invariant)));
+        }
+        if let Some(ScriptError { line, what }) = &self.panic {
+            on_stderr(format_args!("panicked at line {line}: {what}\n{PANIC_NOTE}"));
+        }
+        if let Some(history) = &self.history {
+            history.print_problem();
+        }
+
+        if self.panic.is_some() || !self.violations().is_empty() {
+            return 1;
+        }
+        if self.history.as_ref().is_some_and(HistoryCheck::is_undecided) {
+            return UNDECIDED;
+        }
+
+        match self.step_count {
+            Some(step_count) => {
+                let steps = counted(step_count, "step");
+                on_stderr(format_args!("held: every invariant was satisfied in a run of {steps}"));
+            }
+            None => on_stderr(HELD_MESSAGE),
+        }
+        0
+    }
+}
+
+/// The error for a script that runs to its end without the violation that its header expects.
+#[derive(Debug)]
+struct UnmetExpectation(ScriptError);
+
+impl fmt::Display for UnmetExpectation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
 }
 
 impl WorldTask for Conversion<'_> {
@@ -232,8 +281,8 @@ impl WorldTask for Conversion<'_> {
                     }
                 };
                 let converted = self.replay(&new_world, spec, &mut diagram)?;
-                for invariant in converted.iter().flat_map(|converted| &converted.violated_invariants) {
-                    diagram.violates(invariant.name());
+                for name in converted.iter().flat_map(Converted::violations) {
+                    diagram.violates(name);
                 }
                 (converted, diagram.finish().into())
             }
@@ -288,23 +337,12 @@ impl Conversion<'_> {
 
         let runs = match self.source {
             Source::Script(script) => {
-                let script = if self.flags.correct { script.corrected(new_world()) } else { script };
-
-                // A command such as `stabilize` can be executed without taking any step.
-                let mut has_steps = false;
-                let mut watch = |happening: Happening<'_, P>| {
-                    has_steps = true;
-                    observer.see(happening);
-                };
-                let replayed = script.replay_judged(new_world(), &spec.invariants, &mut watch);
-                let replayed = replayed.map_err(|error| with_failed_command(&script, error))?;
-                if needs_script {
-                    parse_generated_script(&replayed.text, "shorten the script, or choose another format")?;
+                let converted = replay_script(&script, self.flags.correct, new_world, spec, observer)?;
+                if let Some(converted) = converted.as_ref().filter(|_| needs_script) {
+                    let text = str::from_utf8(&converted.output)?;
+                    parse_generated_script(text, "shorten the script, or choose another format")?;
                 }
-
-                let violated = replayed.violated.iter().map(|(invariant, _)| *invariant).collect();
-                let output = replayed.text.into();
-                return Ok(has_steps.then_some(Converted { output, step_count: None, violated_invariants: violated }));
+                return Ok(converted);
             }
             Source::Runs(runs) => runs,
         };
@@ -317,8 +355,10 @@ impl Conversion<'_> {
         let is_violated = |invariant: &Invariant| replayed.world.violated(&[*invariant]).is_some();
         let violated: Vec<Invariant> = spec.invariants.iter().copied().filter(is_violated).collect();
 
+        // The client history is checked by replaying the run as a script.
         let mut script_text = String::new();
-        if needs_script {
+        let mut history = None;
+        if needs_script || store_mutant(self.header).is_some() {
             let advice = "use --steps to convert only the start of the run";
             let header = Header { expect: violated.first().copied(), ..self.header.clone() };
             let unannotated = write_path(&header, &description, new_world(), &replayed.choices);
@@ -330,13 +370,48 @@ impl Conversion<'_> {
             }
             parse_generated_script(&script_replay.text, advice)?;
             script_text = script_replay.text;
+            history = check_client_history(&script, self.flags.correct)?;
         }
         Ok(Some(Converted {
             output: script_text.into(),
             step_count: Some(replayed.choices.len()),
             violated_invariants: violated,
+            history,
+            panic: None,
         }))
     }
+}
+
+/// Replays a script with the same checks as `paxos run`, and returns `None` if it has no steps. The result's `output`
+/// is the script, with each command annotated with its effects.
+fn replay_script<P: Scriptable>(
+    script: &Script,
+    use_correct_rules: bool,
+    new_world: &impl Fn() -> World<P>,
+    spec: &ProcessSpec,
+    observer: &mut dyn Watch<P>,
+) -> anyhow::Result<Option<Converted>> {
+    let history = check_client_history(script, use_correct_rules)?;
+    let corrected_script = use_correct_rules.then(|| script.corrected(new_world()));
+    let script = corrected_script.as_ref().unwrap_or(script);
+
+    // A command such as `stabilize` can be executed without taking any step.
+    let mut has_steps = false;
+    let mut watch = |happening: Happening<'_, P>| {
+        has_steps = true;
+        observer.see(happening);
+    };
+    let (replayed, panic) = match script.replay_until_panic(new_world(), &spec.invariants, &mut watch) {
+        Ok(result) => result,
+        Err(error) if error.line == 0 => bail!(UnmetExpectation(error)),
+        Err(error) => bail!(with_failed_command(script, error)),
+    };
+    if !has_steps && panic.is_none() {
+        return Ok(None);
+    }
+
+    let violated_invariants = replayed.violated.iter().map(|(invariant, _)| *invariant).collect();
+    Ok(Some(Converted { output: replayed.text.into(), step_count: None, violated_invariants, history, panic }))
 }
 
 /// Parses a generated script as `paxos run` would, so that a script that it would refuse is never written. `advice`

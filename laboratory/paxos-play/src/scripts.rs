@@ -5,15 +5,14 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, bail};
 use paxos_judge::{Verdict, judge};
-use paxos_lab_log::PROTOCOL as LAB_PROTOCOL;
 use paxos_mutants::{Exposure, History, Mutant, WrongService, run_disk_commands, split_disk_script, store_world};
 use paxos_quick::{
-    output::{UNDECIDED, on_stderr, say},
-    replay::{PANIC_NOTE, Replay, Run, is_disk_script},
+    output::{on_stderr, say},
+    replay::{HistoryCheck, PANIC_NOTE, Replay, Run, is_disk_script},
 };
 use paxos_server::args::usage;
-use paxos_sim::{Happening, Invariant, Script, panics};
-use paxos_text::lines;
+use paxos_sim::{Happening, Header, Script, panics};
+use paxos_text::{MAX_TEXT, lines};
 use serde_json::json;
 
 use crate::worlds::run_in_world;
@@ -31,49 +30,57 @@ pub fn replay(flags: &Run, text: &str) -> anyhow::Result<ExitCode> {
 
     let script = Script::parse(text).with_context(|| format!("{file_name}"))?;
 
-    // Some of the store's bugs are visible only to clients, so their scripts need a check of the client history too.
-    let mutant = script.header.mutant.as_deref().and_then(|name| name.parse::<Mutant>().ok());
-    if let Some(mutant) = mutant
-        && mutant.exposure() == Exposure::Clients
-        && script.header.protocol != LAB_PROTOCOL
-    {
-        return replay_with_client_history(flags, &script, mutant);
-    }
-
-    match run_in_world(&script.header, flags.correct, Replay { command: flags, script: &script }) {
+    let history = check_client_history(&script, flags.correct)?;
+    match run_in_world(&script.header, flags.correct, Replay { command: flags, script: &script, history }) {
         Ok(outcome) => outcome,
         Err(error) => Ok(usage(format!("{file_name}: {error}"))),
     }
 }
 
-/// Replays a script for a mutant of the key-value store, and also checks that the client history is linearizable.
-fn replay_with_client_history(flags: &Run, script: &Script, mutant: Mutant) -> anyhow::Result<ExitCode> {
-    let active_mutant = if flags.correct { None } else { Some(mutant) };
+/// Returns the mutant in `header` if it is one of the store's, whose bugs are visible only to clients.
+#[must_use]
+pub fn store_mutant(header: &Header) -> Option<Mutant> {
+    let mutant: Mutant = header.mutant.as_deref()?.parse().ok()?;
+    (mutant.exposure() == Exposure::Clients && header.protocol == mutant.protocol()).then_some(mutant)
+}
+
+/// Checks that the client history of a [`store_mutant`]'s script is linearizable, and returns `None` for any other
+/// script. `use_correct_rules` turns the bug off.
+///
+/// # Errors
+///
+/// Fails if the history is invalid.
+pub fn check_client_history(script: &Script, use_correct_rules: bool) -> anyhow::Result<Option<HistoryCheck>> {
+    let Some(mutant) = store_mutant(&script.header) else { return Ok(None) };
     let takes_snapshots = true;
-    let world = store_world(active_mutant, script.header.setting(), takes_snapshots);
+    let world = store_world((!use_correct_rules).then_some(mutant), script.header.setting(), takes_snapshots);
 
     // Without the bug, some of the script's commands may be impossible, so `--correct` comments them out.
-    let corrected_script = flags.correct.then(|| script.corrected(world.clone()));
+    let corrected_script = use_correct_rules.then(|| script.corrected(world.clone()));
     let script = corrected_script.as_ref().unwrap_or(script);
 
-    // Replay the script twice: first to record the history, and then to print the run. An error in the first replay is
-    // ignored because the second one reports it, together with the steps that led to it.
-    let mut history = History::default();
-    let mut observer = |happening: Happening<'_, WrongService>| history.record(&happening);
-    drop(script.replay_until_panic(world.clone(), &Invariant::ALL, &mut observer));
-    let exit_code = flags.replay(script, world, &Invariant::ALL)?;
+    // An error is ignored here because the caller's own replay reports it, together with the steps that led to it.
+    let judge_script = |script: &Script| {
+        let mut history = History::default();
+        let mut observer = |happening: Happening<'_, WrongService>| history.record(&happening);
+        drop(script.replay_until_panic(world.clone(), &[], &mut observer));
+        judge(&history.into_calls()).context("cannot check the script's client history")
+    };
+    let mut check = HistoryCheck { verdict: judge_script(script)?, line: 0 };
 
-    match judge(&history.into_calls()).context("cannot check the script's client history")? {
-        Verdict::NotLinearizable(explanation) => {
-            on_stderr(format_args!("violated: linearizability\nnote: {explanation}"));
-            Ok(ExitCode::from(1))
+    // Later responses can't repair a history, so a binary search finds the line at which the violation starts.
+    if check.is_violated() {
+        let mut last_valid_line = 0;
+        check.line = MAX_TEXT as usize; // no script has more lines
+        while check.line - last_valid_line > 1 {
+            let middle = last_valid_line.midpoint(check.line);
+            match judge_script(&script.before(middle + 1))? {
+                Verdict::NotLinearizable(_) => check.line = middle,
+                Verdict::Linearizable { .. } | Verdict::Undecided { .. } => last_valid_line = middle,
+            }
         }
-        undecided @ Verdict::Undecided { .. } if exit_code == ExitCode::SUCCESS => {
-            on_stderr(undecided);
-            Ok(ExitCode::from(UNDECIDED))
-        }
-        Verdict::Linearizable { .. } | Verdict::Undecided { .. } => Ok(exit_code),
     }
+    Ok(Some(check))
 }
 
 /// Replays a script for a single node and its disk. The exit code is 1 if the node forgets a promise or a vote.

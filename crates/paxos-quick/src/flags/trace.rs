@@ -30,9 +30,12 @@ script, including the one in a test, can have at most 16 MiB.
 If an input isn't readable by everyone, only you can read the file written with --out. An existing file is replaced \
 only once the new one is complete.
 
-Exit code: 0 all invariants held; 1 an invariant was violated; 2 invalid arguments, or a file is too large or is \
-neither a run nor a script; 3 the run has no steps, so nothing was checked or written; 4 the command could not finish, \
-for example because a node could not have done what was recorded.";
+For a mutant of a key-value store, the client history is also checked.
+
+Exit code: 0 all invariants held; 1 an invariant was violated, a node panicked in a script, or the violation that the \
+script expects did not occur; 2 invalid arguments, or a file is too large or is neither a run nor a script; 3 the run \
+has no steps, so nothing was checked or written; 4 the command could not finish, for example because a node could not \
+have done what was recorded.";
 
 /// Returns true if this protocol's traces can be checked against Lamport's specification of Paxos.
 ///
