@@ -126,9 +126,9 @@ impl CatchUpTracker {
         Some(latest).filter(|restart| restart.caught_up.is_none())
     }
 
-    /// Returns the total size of the slots below `end`.
+    /// Returns the total size of the applied slots below `end`. Egalitarian Paxos restores snapshots, but has no slots.
     fn bytes_below(&self, end: usize) -> u64 {
-        end.checked_sub(1).map_or(0, |last| self.log[last].log_bytes)
+        end.min(self.log.len()).checked_sub(1).map_or(0, |last| self.log[last].log_bytes)
     }
 }
 
