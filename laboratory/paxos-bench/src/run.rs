@@ -177,13 +177,19 @@ impl Run {
         self.number(Metric::Unanswered) > 0.0
     }
 
+    /// Whether no client received a response during the measurement.
+    pub(crate) fn is_silent(&self) -> bool {
+        self.number(Metric::Answered) == 0.0
+    }
+
     /// Returns the latencies of one region (an index into [`places`](Self::places)), or of all regions for `None`.
     /// Tables, figures and CSV files report a latency only if this method returns one.
     ///
     /// They are unknown if any operation got no response, because they would only show when the benchmark stopped
-    /// waiting. This applies to all regions, because the run doesn't record where such operations were due.
+    /// waiting. This applies to all regions, because the run doesn't record where such operations were due. They
+    /// are also unknown if the run is [silent](Self::is_silent), because they would show when the faults were repaired.
     pub(crate) fn known_latency(&self, region: Option<usize>) -> Option<&Times> {
-        if self.has_unanswered_operations() {
+        if self.has_unanswered_operations() || self.is_silent() {
             return None;
         }
         region.map_or(Some(&self.latency), |index| self.places.get(index))
@@ -274,7 +280,7 @@ fn compute_metrics(
 
     let total = |counter: fn(&Traffic) -> u64| outcome.did.traffic.iter().map(counter).sum::<u64>() as f64;
     // The nodes' work is counted only during the measurement, so divide it by the responses from the same period.
-    let served = if is_halted && responses_in_window == 0 { f64::NAN } else { responses_in_window.max(1) as f64 };
+    let served = if responses_in_window == 0 { f64::NAN } else { responses_in_window as f64 };
     let per_operation = |amount: f64| amount / served;
 
     let cpu_time: Option<Time> = outcome.did.traffic.iter().map(|node| node.busy).sum();

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{
-    Cell, Measured, Results,
+    Cell, Measured, Results, Run,
     names::{join_non_empty, with_details},
     numbers::group_digits,
     remarks::HANDICAP_PREFIX,
@@ -42,10 +42,16 @@ impl Results {
             "The cluster was still unavailable at the end of a run"
         };
 
-        let rules: [Rule<'_>; 5] = [
+        let shows_latency = scope.shows(&[Quantity::Median, Quantity::Mean, Quantity::P99]);
+        let has_unanswered = |point: &Measured| point.runs.iter().any(Run::has_unanswered_operations);
+
+        let rules: [Rule<'_>; 6] = [
             (OVERLOADED_MESSAGE, &Measured::is_overloaded),
             ("Some operations never got a response, so the latency is unknown", &|point| {
-                scope.shows(&[Quantity::Median, Quantity::Mean, Quantity::P99]) && !point.has_known_latency()
+                shows_latency && has_unanswered(point)
+            }),
+            ("A run had no responses during its measurement, so the latency is unknown", &|point| {
+                shows_latency && !has_unanswered(point) && !point.has_known_latency()
             }),
             (&few_operations_message, &|point| scope.shows(&[Quantity::P99]) && has_few_operations(point)),
             ("A fault occurred during the warm-up, so part of its outage may not have been measured", &|point| {
