@@ -15,7 +15,7 @@ use serde_json::{Map, Value, json};
 
 use crate::{
     Cell, Experiment, Measured, Pulse, csv_files,
-    ownership::{check_replaceable, figure_path, is_figure_name, latency_path, own_figures_and_logs, replace},
+    ownership::{check_replaceable, figure_path, is_figure_name, is_own, latency_path, own_figures_and_logs, replace},
 };
 
 /// Writes all of a comparison's files to `directory`, creating it if necessary:
@@ -45,9 +45,11 @@ pub fn write(
     report: &Report,
     (before, after): (&Pulse, &Pulse),
 ) -> io::Result<()> {
-    // The new report may have fewer figures and latency logs than the earlier one.
+    // If new results have replaced earlier ones, the report may have fewer figures. A paper may include a bare one.
     for file in own_figures_and_logs(directory) {
-        fs::remove_file(directory.join(file))?;
+        if !file.to_string_lossy().ends_with("-bare.svg") {
+            fs::remove_file(directory.join(file))?;
+        }
     }
 
     fs::create_dir_all(directory.join("latency"))?;
@@ -100,7 +102,8 @@ fn manifest(experiments: &[Experiment], report: &Report, (before, after): (&Puls
 }
 
 /// Writes the HTML page and all the figures of `report`. The same report always produces the same bytes. With
-/// `with_bare_figures`, it also writes each figure without its title and notes to `figures/NAME-bare.svg`.
+/// `with_bare_figures`, it also writes each figure without its title and notes to `figures/NAME-bare.svg`. Such
+/// figures that already exist are always redrawn, so that they show the same results.
 ///
 /// # Errors
 ///
@@ -114,8 +117,10 @@ pub fn draw(directory: &Path, report: &Report, with_bare_figures: bool) -> io::R
         }
 
         files.push((directory.join(figure_path(&figure.name)), figure.svg()));
-        if with_bare_figures {
-            files.push((directory.join(figure_path(&format!("{}-bare", figure.name))), figure.bare_svg()));
+
+        let bare_path = directory.join(figure_path(&format!("{}-bare", figure.name)));
+        if with_bare_figures || is_own(&bare_path) {
+            files.push((bare_path, figure.bare_svg()));
         }
     }
     files.push((directory.join("report.html"), report.html()));
