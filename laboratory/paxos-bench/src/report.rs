@@ -86,9 +86,13 @@ pub fn report(experiments: &[Experiment], facts: Vec<(String, String)>, validity
 
         let machine_problems = experiment.results.machine_problems(validity);
         if !machine_problems.is_empty() {
-            section
-                .tables
-                .push(claims_table("Warning: these results from real nodes may be distorted", &machine_problems));
+            section.tables.push(claims_table(DISTORTION_WARNING, &machine_problems));
+
+            // Readers copy a figure without its section.
+            let unmet: Vec<_> = machine_problems.iter().map(Claim::describe_unmet).collect();
+            for figure in &mut section.figures {
+                figure.notes.insert(0, format!("{DISTORTION_WARNING}. {}", unmet.join(" ")));
+            }
         }
         sections.push(section);
     }
@@ -155,3 +159,5 @@ fn format_number(value: f64) -> String {
         _ => format!("{value:.2}"),
     }
 }
+
+const DISTORTION_WARNING: &str = "Warning: these results from real nodes may be distorted";

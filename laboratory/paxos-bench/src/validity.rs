@@ -88,6 +88,16 @@ impl Claim {
     pub fn is_about_real_nodes(&self) -> bool {
         [MACHINE_WAS_IDLE, SPEED_WAS_STEADY, CLIENTS_KEPT_UP].contains(&self.says.as_str())
     }
+
+    /// Returns a sentence that says that this validity condition wasn't met, and what was measured.
+    pub(crate) fn describe_unmet(&self) -> String {
+        let opposite = match self.says.as_str() {
+            CHECKS_PASSED => "Some runs failed their checks".into(),
+            RUNS_COMPLETED => "This report is incomplete".into(),
+            condition => format!("Condition not met: {condition}"),
+        };
+        format!("{opposite} ({}).", self.found)
+    }
 }
 
 fn all_points(experiments: &[Experiment]) -> impl Iterator<Item = &Measured> {
@@ -112,8 +122,7 @@ pub(crate) fn opening_paragraphs(experiments: &[Experiment], conditions: &[Claim
     let mut paragraphs = Vec::new();
 
     let unmet = conditions.iter().filter(|condition| !condition.held && !condition.is_about_real_nodes());
-    let unmet: Vec<_> =
-        unmet.map(|condition| format!("{} ({}).", describe_unmet(&condition.says), condition.found)).collect();
+    let unmet: Vec<_> = unmet.map(Claim::describe_unmet).collect();
     if !unmet.is_empty() {
         paragraphs.push(format!("Warning: {}", unmet.join(" ")));
     }
@@ -139,15 +148,6 @@ pub(crate) fn opening_paragraphs(experiments: &[Experiment], conditions: &[Claim
     }
     paragraphs.push(counts);
     paragraphs
-}
-
-/// States the opposite of a validity condition.
-fn describe_unmet(condition: &str) -> String {
-    match condition {
-        CHECKS_PASSED => "Some runs failed their checks".into(),
-        RUNS_COMPLETED => "This report is incomplete".into(),
-        _ => format!("Condition not met: {condition}"),
-    }
 }
 
 /// Says whether every run is valid.

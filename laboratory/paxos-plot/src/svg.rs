@@ -61,17 +61,21 @@ impl Figure {
 
     /// Draws the chart, followed by a note if some values couldn't be drawn.
     fn draw_chart(&self, canvas: &mut Canvas) {
-        let omitted_count = match &self.chart {
+        let (omitted_count, has_log_scale) = match &self.chart {
             Chart::Curves(chart) => match sparse::as_bars(chart) {
-                Some(grouped) => bars::draw(canvas, &grouped),
-                None => curves::draw(canvas, chart),
+                Some(grouped) => (bars::draw(canvas, &grouped), grouped.y.log),
+                None => (curves::draw(canvas, chart), chart.x.log || chart.y.log),
             },
-            Chart::Bars(chart) => bars::draw(canvas, chart),
+            Chart::Bars(chart) => (bars::draw(canvas, chart), chart.y.log),
         };
 
         if omitted_count > 0 {
             let values_are = if omitted_count == 1 { "value is" } else { "values are" };
-            let reason = "infinite, undefined, or not positive on a log scale";
+            let reason = if has_log_scale {
+                "infinite, undefined, or not positive on a log scale"
+            } else {
+                "infinite or undefined"
+            };
             canvas.paragraph("note", SMALL_FONT, &format!("{omitted_count} {values_are} left out: {reason}."));
         }
     }

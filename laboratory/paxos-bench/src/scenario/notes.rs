@@ -44,9 +44,15 @@ fn describe_runs(drawn: &Results, chart: &Chart) -> Option<String> {
     // After an interruption, some points have fewer runs than others.
     let min_runs = valid_points().map(|point| point.runs.len()).min()?;
     let max_runs = valid_points().map(|point| point.runs.len()).max()?;
+
+    // Later commands may have added any seeds. The commands below the figure then list them.
     let first_seed = valid_points().flat_map(|point| &point.runs).map(|run| run.seed).min()?;
+    let counts_from_first = |point: &Measured| point.runs.iter().zip(first_seed..).all(|(run, seed)| run.seed == seed);
+    let has_consecutive_seeds = valid_points().all(counts_from_first);
     if max_runs == 1 {
-        return Some(format!("One run per point (seed {first_seed})."));
+        let seeds =
+            if has_consecutive_seeds { format!("seed {first_seed}") } else { "with different seeds".to_owned() };
+        return Some(format!("One run per point ({seeds})."));
     }
 
     let run_count = if min_runs == max_runs { min_runs.to_string() } else { format!("{min_runs} to {max_runs}") };
@@ -64,7 +70,8 @@ fn describe_runs(drawn: &Results, chart: &Chart) -> Option<String> {
     } else {
         String::new()
     };
-    Some(format!("{run_count} runs per point, from seed {first_seed}.{spread}"))
+    let seeds = if has_consecutive_seeds { format!(", from seed {first_seed}") } else { String::new() };
+    Some(format!("{run_count} runs per point{seeds}.{spread}"))
 }
 
 fn has_intervals(chart: &Chart) -> bool {

@@ -108,7 +108,7 @@ fn assert_escaped(markup: &str) {
 #[test]
 fn values_that_cannot_be_drawn_are_omitted_and_counted() {
     let points = vec![Point::exact(1.0, 1.0), Point::exact(2.0, f64::NAN), Point::exact(f64::INFINITY, 1.0)];
-    assert!(line_chart(points).svg().contains("2 values are left out"));
+    assert!(line_chart(points).svg().contains("2 values are left out: infinite or undefined."));
 
     let point_with_nan_bound = Point { x: 1.0, y: 1.0, low: f64::NAN, high: 2.0 };
     assert!(line_chart(vec![point_with_nan_bound]).svg().contains("1 value is left out"));
