@@ -1,6 +1,6 @@
 //! Reports the changes that the benchmark has made to a run by itself, because they can affect the results.
 
-use crate::{Effort, Experiment, Measured, window::format_time};
+use crate::{Experiment, Measured, window::format_time};
 
 impl Experiment {
     /// Returns a sentence for each kind of change: fewer keys, a shorter run or a longer one.
@@ -36,7 +36,7 @@ impl Experiment {
             return None;
         }
 
-        let effort = if self.results.has_option("--quick") { Effort::Quick } else { Effort::Full };
+        let effort = self.results.effort();
         let scenario_length = self.scenario.cells(effort).iter().map(|cell| cell.setting.length).max()?;
 
         if !self.is_overridden("length") {

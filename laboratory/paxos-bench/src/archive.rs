@@ -7,7 +7,7 @@
 //! - The results of other scenarios stay in the report.
 //!
 //! Results from different settings or from another build of the program can't share a table with the new ones. In that
-//! case, the earlier file is kept under a new name.
+//! case, the earlier file is kept under a new name. `merge.rs` has the rules.
 
 use std::{
     collections::BTreeMap,
@@ -15,12 +15,16 @@ use std::{
     io,
     ops::Range,
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, MutexGuard},
+    sync::{
+        Arc, Mutex, MutexGuard,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
 };
 
 use crate::{
-    Experiment, Measured, Missing, Results, Run, Scenario,
+    Experiment, Measured, Results, Scenario,
     ownership::{REPORT_FILES, is_own, own_figures_and_logs, replace, results_path},
+    results::build_id,
     scenarios,
 };
 
@@ -79,40 +83,38 @@ impl Archive {
         let is_compatible = |saved: &Results| saved.program == results.program && saved.backend == results.backend;
         let Some(saved_results) = self.read(scenario).ok().flatten().filter(is_compatible) else { return };
 
-        let has_same_overrides = saved_results.overrides() == results.overrides();
+        let is_continued = results.shared_plan(&saved_results, scenario).is_some();
+        let mut saved_points = results.counterparts_in(&saved_results);
 
         // Continue with the longer measurement if an earlier command found a point's first one to be too short.
-        for point in results.points.iter_mut().filter(|_| has_same_overrides) {
-            let is_lengthened = |saved: &&Measured| {
-                saved.cell.contender.name == point.cell.contender.name
-                    && saved.first_setting.as_ref() == Some(&point.cell.setting)
-            };
-            if let Some(saved) = saved_results.points.iter().find(is_lengthened) {
-                point.cell.setting = saved.cell.setting.clone();
-                point.first_setting.clone_from(&saved.first_setting);
+        for (point, saved) in results.points.iter_mut().zip(&mut saved_points) {
+            let Some(lengthened) = saved.filter(|saved| saved.first_setting.is_some()) else { continue };
+            if is_continued {
+                point.cell.setting = lengthened.cell.setting.clone();
+                point.first_setting.clone_from(&lengthened.first_setting);
+            } else if !lengthened.cell.is_equivalent_to(&point.cell) {
+                *saved = None;
             }
         }
 
-        let find_saved =
-            |point: &Measured| saved_results.points.iter().find(|other| other.cell.is_equivalent_to(&point.cell));
-        let is_complete = |point: &Measured| {
+        let is_complete = |point: &&Measured| {
             point.missing.is_some() || seeds.clone().all(|seed| point.runs.iter().any(|run| run.seed == seed))
         };
-        if results.backend.is_real() && results.points.iter().filter_map(find_saved).all(is_complete) {
+        if results.backend.is_real() && saved_points.iter().flatten().all(is_complete) {
             return;
         }
 
-        let has_same_options = saved_results.options_without_selectors() == results.options_without_selectors();
-        for point in &mut results.points {
-            let saved = find_saved(point);
-            point.runs = saved.map(|saved| saved.runs.clone()).unwrap_or_default();
-            // Results with other options are about to be moved aside. If some points kept extra runs from them, no
-            // command could reproduce the new results.
-            if let Some(requested) = point.requested_seeds.as_ref().filter(|_| !has_same_options) {
-                point.runs.retain(|run| requested.contains(&run.seed));
-            }
-            // Which trials run depends on the settings that the user specified, even if the points are the same.
-            if let Some(saved) = saved.filter(|_| has_same_overrides) {
+        let has_overrides = !results.overrides().is_empty();
+        for (point, saved) in results.points.iter_mut().zip(saved_points) {
+            let Some(saved) = saved else { continue };
+            point.runs.clone_from(&saved.runs);
+
+            if !is_continued {
+                // The saved results are about to be moved aside. If some points kept extra runs from them, no command
+                // could reproduce the new results.
+                point.runs.retain(|run| point.requested_seeds.as_ref().is_some_and(|seeds| seeds.contains(&run.seed)));
+            } else if has_overrides || !point.lacks_runs() {
+                // The trials depend on a point's runs. Without overrides, they are repeated only if it has no findings.
                 point.gains.clone_from(&saved.gains);
                 point.choices.clone_from(&saved.choices);
                 point.lacks_trials = saved.lacks_trials;
@@ -129,33 +131,45 @@ impl Archive {
     /// Fails if a file can't be read or written.
     pub fn save(&self, experiment: &Experiment) -> io::Result<Option<PathBuf>> {
         let _lock = self.lock()?;
-        let mut results = experiment.results.clone();
-        let path = self.results_path(experiment.scenario);
+        let Experiment { scenario, results, .. } = experiment;
+        let path = self.results_path(scenario);
 
-        let mut backup = None;
-        let mut is_merged = false;
-        match self.read(experiment.scenario) {
-            Ok(Some(earlier)) if results.is_compatible_with(&earlier) => {
-                results.merge(earlier);
-                is_merged = true;
-            }
-            Ok(None) => {}
-            _ => {
-                let backup_path = first_unused_path(|number| path.with_extension(format!("earlier-{number}.json")));
-                fs::rename(&path, &backup_path)?;
-                backup = Some(backup_path);
-            }
+        let earlier = self.read(scenario).transpose();
+        if let Some(Ok(earlier)) = &earlier
+            && let Some(merged) = results.merged_with(earlier, scenario)
+        {
+            self.write(scenario, merged)?;
+            return Ok(None);
         }
 
-        results.is_incomplete = results.lacks_runs();
-
-        let bytes = serde_json::to_vec(&results)?;
-        replace(&path, &bytes)?;
-
-        if !is_merged {
-            self.cache().insert(path, (bytes, experiment.clone()));
+        let backup = earlier.map(|_| first_unused_path(|number| path.with_extension(format!("earlier-{number}.json"))));
+        if let Some(backup) = &backup {
+            fs::rename(&path, backup)?;
         }
+
+        let bytes = self.write(scenario, results.clone())?;
+        self.cache().insert(path, (bytes, experiment.clone()));
         Ok(backup)
+    }
+
+    /// Runs the trials that a scenario's saved results still lack, because several commands have measured their
+    /// protocols. If `stop` is set, the results remain unfinished.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a file can't be read or written.
+    pub fn finish_trials(&self, scenario: &Scenario, stop: &AtomicBool) -> io::Result<()> {
+        let _lock = self.lock()?;
+        let Some(mut results) = self.read(scenario)? else { return Ok(()) };
+
+        let lacks_trials = results.points.iter().any(|point| results.lacks_trials(point));
+        if lacks_trials && results.program == build_id() {
+            results.try_without_limits(stop);
+            if !stop.load(Relaxed) {
+                self.write(scenario, results)?;
+            }
+        }
+        Ok(())
     }
 
     /// Locks the directory against other commands, waiting if one of them holds the lock. Dropping the returned file
@@ -208,72 +222,20 @@ impl Archive {
         self.directory.join(results_path(scenario))
     }
 
+    /// Replaces a scenario's results file, and returns its new contents.
+    fn write(&self, scenario: &Scenario, mut results: Results) -> io::Result<Vec<u8>> {
+        results.is_incomplete = results.lacks_runs();
+        let bytes = serde_json::to_vec(&results)?;
+        replace(&self.results_path(scenario), &bytes)?;
+        Ok(bytes)
+    }
+
     fn read(&self, scenario: &Scenario) -> io::Result<Option<Results>> {
         match fs::read(self.results_path(scenario)) {
             Ok(bytes) => Ok(Some(serde_json::from_slice(&bytes)?)),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             Err(error) => Err(error),
         }
-    }
-}
-
-impl Results {
-    /// Returns whether these results can share a table with `earlier`. Both must come from the same build, backend and
-    /// options. If `earlier` has any points for a protocol, it must have all of that protocol's new points, and a
-    /// point's runs with the same seed must have the same latencies.
-    fn is_compatible_with(&self, earlier: &Self) -> bool {
-        let runs_agree = |run: &Run, saved_run: &Run| saved_run.seed != run.seed || saved_run.latency == run.latency;
-        let is_consistent = |point: &Measured| {
-            let Some(saved) = earlier.points.iter().find(|other| other.cell.is_equivalent_to(&point.cell)) else {
-                return !earlier.has_protocol_of(point);
-            };
-            point.runs.iter().all(|run| saved.runs.iter().all(|saved_run| runs_agree(run, saved_run)))
-        };
-
-        self.program == earlier.program
-            && self.backend == earlier.backend
-            && self.options_without_selectors() == earlier.options_without_selectors()
-            && self.points.iter().all(is_consistent)
-    }
-
-    fn has_protocol_of(&self, point: &Measured) -> bool {
-        self.points.iter().any(|other| other.cell.contender.name == point.cell.contender.name)
-    }
-
-    /// Merges in the earlier runs that used other seeds, and the earlier points of other protocols.
-    fn merge(&mut self, earlier: Self) {
-        // With `--quick`, noisy points get extra runs, which no single value of `--runs` would reproduce.
-        let has_quick_seeds = |results: &Self| {
-            results.is_quick_simulation() && !results.has_option("--runs") && !results.has_option("--seed")
-        };
-        let keeps_seeds = has_quick_seeds(self) && has_quick_seeds(&earlier);
-
-        let (same_protocols, other_protocols): (Vec<_>, Vec<_>) =
-            earlier.points.into_iter().partition(|point| self.has_protocol_of(point));
-
-        for saved in same_protocols {
-            let Some(point) = self.points.iter_mut().find(|point| point.cell.is_equivalent_to(&saved.cell)) else {
-                continue;
-            };
-            let seeds: Vec<u64> = point.runs.iter().map(|run| run.seed).collect();
-            point.runs.extend(saved.runs.into_iter().filter(|run| !seeds.contains(&run.seed)));
-            point.runs.sort_by_key(|run| run.seed);
-
-            // A failure stands until a command runs the same seeds again.
-            let is_retried = match (&point.requested_seeds, &saved.requested_seeds) {
-                (Some(new), Some(failed)) => new.start <= failed.start && failed.end <= new.end,
-                _ => true,
-            };
-            if matches!(saved.missing, Some(Missing::Failed(_))) && point.missing.is_none() && !is_retried {
-                point.missing = saved.missing;
-                point.requested_seeds = saved.requested_seeds;
-            }
-        }
-        self.points.extend(other_protocols);
-
-        let max_runs = self.points.iter().map(|point| point.runs.len() as u64).max().unwrap_or(0);
-        self.seeds = self.seeds.max(if keeps_seeds { earlier.seeds } else { max_runs });
-        self.whole |= earlier.whole;
     }
 }
 

@@ -6,12 +6,12 @@
 
 use std::{collections::BTreeSet, ops::Range};
 
-use paxos_server::args::called;
-
 use crate::{Effort, Measured, Results, Scenario, format_option};
 
 /// The commands that reproduce a scenario's runs.
 pub(crate) struct Reproduction {
+    /// The words that start the program, such as `cargo paxos`.
+    program: String,
     scenario_name: &'static str,
     /// The options of each `bench run` command.
     options: Vec<String>,
@@ -29,17 +29,18 @@ impl Reproduction {
         let common_options = results.options_without_selectors();
         let options: Vec<_> = commands.iter().map(|command| common_options.clone() + &command.selectors()).collect();
         let is_default = !results.backend.is_real() && (options == [""] || options == [" --quick"]);
-        Self { scenario_name: &scenario.name, options, is_default, is_exact: !planner.adds_runs }
+        let program = results.origin.called.clone();
+        Self { program, scenario_name: &scenario.name, options, is_default, is_exact: !planner.adds_runs }
     }
 
     /// Returns the commands that draw the figure called `name` again, one per line.
     pub(crate) fn commands_for_figure(&self, name: &str) -> String {
         if self.is_default {
-            return format!("{} bench reproduce {name}{}", called(), self.options[0]);
+            return format!("{} bench reproduce {name}{}", self.program, self.options[0]);
         }
 
         let out = format_option("--out", &rerun_name(self.scenario_name, &self.options.concat()));
-        let command = |options| format!("{} bench run {}{options}{out}", called(), self.scenario_name);
+        let command = |options| format!("{} bench run {}{options}{out}", self.program, self.scenario_name);
         self.options.iter().map(command).collect::<Vec<_>>().join("\n")
     }
 }
@@ -102,7 +103,7 @@ struct Point<'a> {
 
 impl<'a> Planner<'a> {
     fn new(scenario: &'a Scenario, results: &'a Results) -> Self {
-        let effort = if results.has_option("--quick") { Effort::Quick } else { Effort::Full };
+        let effort = results.effort();
 
         let with_runs = results.points.iter().filter(|point| point.missing.is_none() && !point.runs.is_empty());
         let points = with_runs.map(|measured| {

@@ -4,7 +4,36 @@ use std::{
     fs, hint::black_box, io::Write as _, path::Path, process::Command, sync::mpsc::channel, thread, time::Instant,
 };
 
+use paxos_server::args::called;
 use serde::{Deserialize, Serialize};
+
+/// The facts about the measuring program and its machine that a scenario's section needs. They are stored with the
+/// results, because a later command may draw the section somewhere else.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Origin {
+    /// The program's version.
+    version: String,
+    /// How the user started the program, such as `cargo paxos`.
+    pub(crate) called: String,
+    /// The number of CPU cores that the program could use.
+    pub(crate) cores: usize,
+}
+
+impl Origin {
+    pub(crate) fn current() -> Self {
+        let cores = thread::available_parallelism().map_or(1, usize::from);
+        Self { version: env!("CARGO_PKG_VERSION").to_owned(), called: called().to_owned(), cores }
+    }
+
+    /// The best guess for results from version 0.13.0 and earlier, which didn't store these facts.
+    pub(crate) fn unrecorded() -> Self {
+        Self { version: String::new(), ..Self::current() }
+    }
+
+    pub(crate) fn is_this_version(&self) -> bool {
+        self.version == env!("CARGO_PKG_VERSION")
+    }
+}
 
 /// A sample of the machine's speed. Comparing samples from before and after the runs shows whether the speed changed.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]

@@ -3,7 +3,6 @@
 use crate::{
     Results, Scenario, Setting, Shown, Time,
     command::{Reproduction, hash},
-    results::build_id,
     scenario::{custom_figures, start_throughput_axes_at_zero},
     window::format_time,
 };
@@ -59,7 +58,7 @@ impl Experiment {
             experiment.shown.claims.clear();
         }
         // Results saved by an earlier version may be missing a curve that a claim needs.
-        if experiment.results.program != build_id() {
+        if !experiment.results.origin.is_this_version() {
             experiment.shown.claims.retain(|claim| !claim.lacks_data);
         }
         experiment

@@ -23,45 +23,74 @@ pub fn changed_points(
     schedule: Option<&Path>,
     warn: &dyn Fn(String),
 ) -> Result<Vec<Cell>, String> {
-    for note in changes.iter().filter_map(|change| Setting::note_on_unit(change)) {
-        warn(note);
-    }
-    for warning in changes.iter().flat_map(|change| Network::warnings_on(change)) {
-        warn(warning);
-    }
+    Question::read(changes, schedule, warn)?.checked_points(backend, scenario, cells, warn)
+}
 
-    let read_schedule = |file: &Path| match read_file(file, MAX_TEXT) {
-        Ok(text) => Ok((file.display().to_string(), text)),
-        Err(error) => Err(format!("cannot read {}: {error}", file.display())),
-    };
-    let schedule = schedule.map(read_schedule).transpose()?;
-    if schedule.is_some() && changes.iter().any(|change| crate::change::key_of(change) == "faults") {
-        return Err("cannot combine --schedule with --set faults: the schedule would replace those faults\n\
+impl Question {
+    /// The first step of [`changed_points`], which parses the overrides and reads the `schedule` file.
+    ///
+    /// # Errors
+    ///
+    /// Returns a message for the user if the file can't be read, or if the overrides can't be combined.
+    pub fn read(changes: &[String], schedule: Option<&Path>, warn: &dyn Fn(String)) -> Result<Self, String> {
+        for note in changes.iter().filter_map(|change| Setting::note_on_unit(change)) {
+            warn(note);
+        }
+        for warning in changes.iter().flat_map(|change| Network::warnings_on(change)) {
+            warn(warning);
+        }
+
+        let read_schedule = |file: &Path| match read_file(file, MAX_TEXT) {
+            Ok(text) => Ok((file.display().to_string(), text)),
+            Err(error) => Err(format!("cannot read {}: {error}", file.display())),
+        };
+        let schedule = schedule.map(read_schedule).transpose()?;
+        if schedule.is_some() && changes.iter().any(|change| crate::change::key_of(change) == "faults") {
+            return Err("cannot combine --schedule with --set faults: the schedule would replace those faults\n\
             help: put all the faults in the schedule"
-            .into());
+                .into());
+        }
+
+        Self::new(changes, schedule)
     }
 
-    let cells = Question::new(changes, schedule.clone())?.points_on(backend, scenario, cells)?;
-    let is_length_derived = changes.iter().all(|change| crate::change::key_of(change) != "length");
-    for Cell { contender, setting, .. } in cells.iter().filter(|_| !changes.is_empty() && !backend.is_real()) {
-        let with_title = |reason| format!("{}: {reason}", contender.display_title());
-        if is_length_derived {
-            setting.check_memory_with_failure(contender.protocol).map_err(with_title)?;
-        }
-        let operations = setting.estimated_operations(contender.protocol);
-        setting.check_memory(contender.protocol, operations).map_err(with_title)?;
-    }
+    /// The second step of [`changed_points`], which applies the overrides to a scenario's points.
+    ///
+    /// # Errors
+    ///
+    /// Returns a message for the user if an override or a line in the schedule is invalid, or if there would be too
+    /// many points or a run would need too much memory.
+    pub fn checked_points(
+        &self,
+        backend: &Backend,
+        scenario: &Scenario,
+        cells: Vec<Cell>,
+        warn: &dyn Fn(String),
+    ) -> Result<Vec<Cell>, String> {
+        self.check_point_count(scenario, cells.len())?;
+        let cells = self.points_on(backend, scenario, cells)?;
 
-    if let Some((file, text)) = schedule {
-        // Warn here only about lines that have no effect on any point. The others are reported below the table.
-        let mut warnings_per_point = cells.iter().map(|cell| cell.idle_lines(&text));
-        let mut common_warnings = warnings_per_point.next().unwrap_or_default();
-        for point_warnings in warnings_per_point {
-            common_warnings.retain(|warning| point_warnings.contains(warning));
+        let is_length_derived = !self.is_overridden("length");
+        for Cell { contender, setting, .. } in cells.iter().filter(|_| !self.changes.is_empty() && !backend.is_real()) {
+            let with_title = |reason| format!("{}: {reason}", contender.display_title());
+            if is_length_derived {
+                setting.check_memory_with_failure(contender.protocol).map_err(with_title)?;
+            }
+            let operations = setting.estimated_operations(contender.protocol);
+            setting.check_memory(contender.protocol, operations).map_err(with_title)?;
         }
-        for warning in common_warnings {
-            warn(format!("warning: {file}: {warning}"));
+
+        if let Some((file, text)) = &self.schedule {
+            // Warn here only about lines that have no effect on any point. The others are reported below the table.
+            let mut warnings_per_point = cells.iter().map(|cell| cell.idle_lines(text));
+            let mut common_warnings = warnings_per_point.next().unwrap_or_default();
+            for point_warnings in warnings_per_point {
+                common_warnings.retain(|warning| point_warnings.contains(warning));
+            }
+            for warning in common_warnings {
+                warn(format!("warning: {file}: {warning}"));
+            }
         }
+        Ok(cells)
     }
-    Ok(cells)
 }

@@ -112,6 +112,7 @@ mod files;
 mod json;
 
 mod archive;
+mod merge;
 mod ownership;
 
 // Comparing with an earlier report, and the command line for users' own protocols.

@@ -8,8 +8,6 @@
 //! kind of message. The model can therefore be inaccurate for other loads. The `machine` scenario also measures such
 //! loads and compares them with the predictions.
 
-use std::thread;
-
 use crate::{Contender, Costs, Metric, Network, Run, SECOND, Setting, Time, Traffic};
 
 /// The cost model of a real machine that runs all the nodes and clients.
@@ -28,13 +26,14 @@ pub struct Machine {
 }
 
 impl Machine {
-    /// Calibrates a model from measured runs of `contender`. At least one run must have a single client. The others
-    /// should have many clients, and cover both small and large values. Every run must have received responses.
+    /// Calibrates a model from runs of `contender` that were measured on `cores` CPU cores. At least one run must have a
+    /// single client. The others should have many clients, and cover both small and large values. Every run must have
+    /// received responses.
     ///
     /// # Panics
     ///
     /// If no run has a single client, or the operating system doesn't report CPU times.
-    pub fn of_runs(contender: &Contender, runs: &[(&Setting, &Run)]) -> Self {
+    pub fn of_runs(contender: &Contender, runs: &[(&Setting, &Run)], cores: usize) -> Self {
         let [message, kilobyte, flush] = fit_costs(runs, cpu_usage);
         let [sync, written] = fit_costs(runs, |_, run| {
             let sync_time = sum_over_nodes(run, |node| node.syncing);
@@ -49,7 +48,6 @@ impl Machine {
 
         let costs =
             Costs { step: message, send: message, kilobyte, wire: 0, sync: (sync, sync), written, flush, client };
-        let cores = thread::available_parallelism().map_or(1, usize::from);
         Self { costs, way: 0, cores, crowded: 1.0 }.fit_delay_and_contention(contender, runs)
     }
 

@@ -33,6 +33,11 @@ impl Results {
         changes.map(|change| key_of(change.trim_start_matches(['\'', '"']))).collect()
     }
 
+    /// Returns all the options except the one called `name`.
+    pub(crate) fn options_without(&self, name: &str) -> String {
+        split(&self.options).filter(|option| name_of(option) != name).map(format_saved_option).collect()
+    }
+
     /// Returns the options that change what is measured, leaving out those that select protocols and seeds.
     pub(crate) fn options_without_selectors(&self) -> String {
         // Reports from version 0.3.0 use the last two.

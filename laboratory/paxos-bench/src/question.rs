@@ -20,9 +20,9 @@ use crate::{
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Question {
     /// The key and the values of each overridden setting.
-    changes: Vec<(String, Vec<String>)>,
+    pub(crate) changes: Vec<(String, Vec<String>)>,
     /// The file name and contents of a fault schedule.
-    schedule: Option<(String, String)>,
+    pub(crate) schedule: Option<(String, String)>,
 }
 
 impl Question {
@@ -65,10 +65,12 @@ impl Question {
     ///
     /// Returns a message for the user if an override is invalid, or if there would be too many points.
     pub fn points(&self, scenario: &Scenario, cells: Vec<Cell>) -> Result<Vec<Cell>, String> {
+        self.check_point_count(scenario, cells.len())?;
         self.points_on(&Backend::Simulator, scenario, cells)
     }
 
-    /// Like [`points`](Self::points), but only simulated points are reduced to save memory.
+    /// Like [`points`](Self::points), but only simulated points are reduced to save memory, and their number isn't
+    /// limited.
     pub(crate) fn points_on(
         &self,
         backend: &Backend,
@@ -78,7 +80,6 @@ impl Question {
         if *self == Self::default() {
             return Ok(cells);
         }
-        self.check_point_count(scenario, cells.len())?;
 
         let all_cells = scenario.cells(Effort::Full);
         let varied_fields = fields_behind_names(&all_cells);
@@ -123,7 +124,7 @@ impl Question {
 
     /// Rejects a grid with more than [`MAX_POINTS`] points. This must come before listing the combinations, which may
     /// not even fit in memory.
-    fn check_point_count(&self, scenario: &Scenario, cell_count: usize) -> Result<(), String> {
+    pub(crate) fn check_point_count(&self, scenario: &Scenario, cell_count: usize) -> Result<(), String> {
         let value_counts = self.changes.iter().map(|(_, values)| values.len());
         if value_counts.fold(cell_count.max(1), usize::saturating_mul) <= MAX_POINTS {
             return Ok(());
@@ -174,7 +175,7 @@ impl Question {
     }
 
     /// Returns whether the user has overridden the setting with this key.
-    fn is_overridden(&self, name: &str) -> bool {
+    pub(crate) fn is_overridden(&self, name: &str) -> bool {
         self.changes.iter().any(|(key, _)| key == name)
     }
 

@@ -18,8 +18,8 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Arrivals, Backend, Cell, Estimate, Fault, Metric, Run, Setting, Statistic, memory::max_parallel_runs,
-    statistics::estimate,
+    Arrivals, Backend, Cell, Estimate, Fault, Metric, Question, Run, Setting, Statistic, conditions::Origin,
+    memory::max_parallel_runs, statistics::estimate,
 };
 
 /// A point of a scenario, together with its runs.
@@ -139,6 +139,11 @@ impl Measured {
 pub struct Results {
     /// Identifies the build of the program. Two builds may give different results, so their runs are never combined.
     pub(crate) program: String,
+    #[serde(default = "Origin::unrecorded")]
+    pub(crate) origin: Origin,
+    /// The overrides from which the points were planned. Saving needs them to plan the points of other protocols.
+    #[serde(skip)]
+    pub question: Question,
     /// The backend on which the points run.
     pub backend: Backend,
     /// The intended number of runs per point.
@@ -175,7 +180,17 @@ impl Results {
         };
 
         let points = cells.into_iter().map(new_point).collect();
-        Self { program: build_id(), seeds, whole, options: options.to_owned(), points, backend, is_incomplete: false }
+        Self {
+            program: build_id(),
+            origin: Origin::current(),
+            question: Question::default(),
+            seeds,
+            whole,
+            options: options.to_owned(),
+            points,
+            backend,
+            is_incomplete: false,
+        }
     }
 
     /// Runs every cell with each of these seeds, until all runs are finished or `stop` is set. Existing runs are kept
@@ -286,7 +301,7 @@ impl Results {
         core_count.min(max_parallel_runs(self.points.iter().map(|point| &point.cell)))
     }
 
-    fn stops_at_overload(&self) -> bool {
+    pub(crate) fn stops_at_overload(&self) -> bool {
         let has_rate_axis = |point: &Measured| point.cell.setting.workload.arrivals == Arrivals::Poisson(point.cell.x);
         self.is_quick_simulation() && self.points.iter().all(has_rate_axis)
     }

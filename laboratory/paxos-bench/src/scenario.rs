@@ -264,7 +264,7 @@ impl Scenario {
     /// Says which protocols in `results` the scenario doesn't run in `panel`. Returns `None` if there are none, or if
     /// the scenario ran in full, in which case the user didn't request those protocols.
     fn describe_omission(&self, panel: &str, results: &Results) -> Option<String> {
-        let effort = if results.has_option("--quick") { Effort::Quick } else { Effort::Full };
+        let effort = results.effort();
         let has_panel = |cells: Vec<Cell>| cells.iter().any(|cell| cell.panel == panel);
         if results.whole || panel.is_empty() || !has_panel(self.cells(effort)) {
             return None;

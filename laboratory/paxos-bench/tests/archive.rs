@@ -24,12 +24,14 @@ struct CommandResult {
 /// the `bench` command does.
 fn run_command(archive: &Archive, protocol: &str, change: &str, seeds: std::ops::Range<u64>) -> CommandResult {
     let scenario = scenario("custom").unwrap();
-    let default_cells = scenario.cells_of(Effort::Quick, &[contender(protocol).unwrap()]);
+    let default_cells = scenario.cells_of(Effort::Full, &[contender(protocol).unwrap()]);
     let overrides = Question::new(&[change.to_owned()], None).unwrap();
     let cells = overrides.points(scenario, default_cells).unwrap();
 
     let is_full_scenario = false;
-    let mut results = Results::new(cells, Backend::Simulator, seeds.end - seeds.start, is_full_scenario, "");
+    let options = format!(" --protocols {protocol} --set {change}");
+    let mut results = Results::new(cells, Backend::Simulator, seeds.end - seeds.start, is_full_scenario, &options);
+    results.question = overrides;
     archive.resume(scenario, &mut results, &seeds);
 
     let count_runs = |results: &Results| results.points.iter().map(|point| point.runs.len()).sum::<usize>();

@@ -230,14 +230,14 @@ fn calibration_recovers_known_costs() {
                  costs.flush=40us costs.client=6us";
     let costs = setting_with(cost_changes).costs;
 
-    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let cores = 2;
     // `way` is the one-way message delay, and `crowded` is the factor by which other programs slow the CPU down.
     let actual = Machine { costs, way: 30 * MICROSECOND, cores, crowded: 2.0 };
 
     let loads = ["clients=1", "clients=40", "clients=20 value=4000"].map(setting_with);
     let runs = loads.each_ref().map(|load| actual.predict(protocol, load, 1));
     let runs_by_load: Vec<_> = loads.iter().zip(&runs).collect();
-    let estimated = Machine::of_runs(protocol, &runs_by_load);
+    let estimated = Machine::of_runs(protocol, &runs_by_load, cores);
 
     let assert_within_10_percent = |estimate: Time, expected: Time| {
         assert!(estimate.abs_diff(expected) * 10 <= expected, "{estimate} for {expected}");

@@ -218,7 +218,7 @@ fn measure_scenarios(
         let mut experiment = planning::execute(planned, options, &stop);
         if let Some(directory) = report_directory {
             directory.record_machine_speed(&mut experiment);
-            save_result = planning::save(&experiment, &directory.archive);
+            save_result = planning::save(&experiment, &directory.archive, &stop);
         }
         if !options.json {
             print(&experiment);

@@ -10,7 +10,7 @@ use std::{
 use anyhow::Context as _;
 use clap::ValueEnum as _;
 use paxos_bench::{
-    Archive, Backend, Cell, Contender, Effort, Experiment, Processes, Results, Scenario, changed_points, format_option,
+    Archive, Backend, Cell, Contender, Effort, Experiment, Processes, Question, Results, Scenario, format_option,
     scenarios,
 };
 use paxos_quick::{
@@ -73,17 +73,17 @@ fn select_backend(options: &ScenarioOptions, scenario: &Scenario) -> anyhow::Res
     })
 }
 
-/// Returns the scenario's points with the user's `--set` and `--schedule` options applied. An error describes invalid
-/// user input.
+/// Returns the scenario's points with the user's `question` applied. An error describes invalid user input.
 fn build_points(
     backend: &Backend,
     options: &ScenarioOptions,
+    question: &Question,
     scenario: &Scenario,
     protocols: Option<&[&'static Contender]>,
 ) -> Result<Vec<Cell>, String> {
     let effort = if options.quick { Effort::Quick } else { Effort::Full };
     let cells = protocols.map_or_else(|| scenario.cells(effort), |protocols| scenario.cells_of(effort, protocols));
-    changed_points(backend, (scenario, cells), &options.changes, options.faults.as_deref(), &on_stderr)
+    question.checked_points(backend, scenario, cells, &on_stderr)
 }
 
 /// Whether the user has left alone everything that the scenario's expected results depend on.
@@ -101,7 +101,8 @@ pub(super) fn plan(
     protocols: Option<&[&'static Contender]>,
 ) -> anyhow::Result<Plan> {
     let backend = select_backend(options, scenario)?;
-    let cells = build_points(&backend, options, scenario, protocols).map_err(invalid)?;
+    let question = Question::read(&options.changes, options.faults.as_deref(), &on_stderr).map_err(invalid)?;
+    let cells = build_points(&backend, options, &question, scenario, protocols).map_err(invalid)?;
 
     // With --quick, each point gets only a few runs. On real nodes, so few runs depend too much on the machine's other
     // programs, so the expected results aren't checked.
@@ -111,7 +112,9 @@ pub(super) fn plan(
     let (quick_seeds, full_seeds) = scenario.seeds;
     let run_count = options.seeds.unwrap_or(if options.quick { quick_seeds } else { full_seeds });
     let typed_options = format_options(options, protocols);
-    Ok((scenario, Results::new(cells, backend, run_count, checks_expected_results, &typed_options)))
+    let mut results = Results::new(cells, backend, run_count, checks_expected_results, &typed_options);
+    results.question = question;
+    Ok((scenario, results))
 }
 
 /// Executes a plan, showing a progress bar on the terminal. It performs only the missing runs.
@@ -131,8 +134,8 @@ pub(super) fn execute((scenario, mut results): Plan, options: &ScenarioOptions, 
     Experiment::new(scenario, results)
 }
 
-/// Saves an experiment's results in `archive`.
-pub(super) fn save(experiment: &Experiment, archive: &Archive) -> anyhow::Result<()> {
+/// Saves an experiment's results in `archive`, and compares them with those of other protocols there.
+pub(super) fn save(experiment: &Experiment, archive: &Archive, stop: &AtomicBool) -> anyhow::Result<()> {
     if let Some(moved_to) = archive.save(experiment).context("cannot save the results")? {
         on_stderr(format_args!(
             "The directory contained {} results from different settings or another build. They have been moved to {} \
@@ -141,5 +144,5 @@ pub(super) fn save(experiment: &Experiment, archive: &Archive) -> anyhow::Result
             moved_to.display()
         ));
     }
-    Ok(())
+    archive.finish_trials(experiment.scenario, stop).context("cannot save the results")
 }

@@ -1,6 +1,7 @@
 //! Tests the full `paxos` binary, in some cases with real processes. The modules cover its laboratory commands (the
 //! tools that test and compare the protocols), its options, the files that it reads, and the commands in the book.
 
+mod added_results;
 mod authentication;
 mod bench;
 mod file_encodings;

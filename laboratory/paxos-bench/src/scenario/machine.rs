@@ -36,7 +36,7 @@ pub(super) fn calibrate(results: &Results) -> Option<Machine> {
         return None;
     }
 
-    Some(Machine::of_runs(valid_loads[0].cell.contender, &runs))
+    Some(Machine::of_runs(valid_loads[0].cell.contender, &runs, results.origin.cores))
 }
 
 fn has_cpu_times(run: &Run) -> bool {

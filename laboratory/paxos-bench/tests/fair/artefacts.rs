@@ -2,7 +2,9 @@
 
 use std::sync::atomic::AtomicBool;
 
-use paxos_bench::{Backend, Cell, Effort, Experiment, Missing, Pulse, Results, contender, report, scenario, validity};
+use paxos_bench::{
+    Backend, Cell, Effort, Experiment, Fault, Missing, Pulse, Results, contender, report, scenario, validity,
+};
 use paxos_plot::{Chart, Report};
 
 use crate::{PARTIAL_SCENARIO, first_point_statistic, run_first_point, scenario_points, set_options};
@@ -24,6 +26,28 @@ fn cluster_halted_by_message_loss_has_no_latency() {
     assert!(first_point_statistic(&closed_loop, "unanswered") > 0.0);
     assert_eq!(closed_loop.results.points[0].named("mean", true).map(|mean| mean.value), None);
     assert!(["p50", "messages"].iter().all(|name| first_point_statistic(&closed_loop, name).is_nan()));
+}
+
+/// The operations are answered only after the measurement, when the benchmark repairs the links.
+#[test]
+fn cluster_halted_by_a_partition_has_no_latency() {
+    let partition = r#"faults=[["10ms",{"cut":[1,2]}],["10ms",{"cut":[1,3]}],["10ms",{"cut":[2,3]}]]"#;
+    let experiment = run_first_point("custom", "raft", &format!("rate=20 warm_up=1s length=1s {partition}"));
+
+    assert_eq!(first_point_statistic(&experiment, "answered"), 0.0);
+    for name in ["p50", "p99", "mean", "messages"] {
+        assert!(first_point_statistic(&experiment, name).is_nan(), "{name}");
+    }
+    assert!(experiment.warnings().concat().contains("so the latency is unknown"), "{:?}", experiment.warnings());
+}
+
+/// With large values, a restarted node restores a snapshot, which the benchmark mistook for a position in a log.
+#[test]
+fn egalitarian_paxos_restarts_from_a_snapshot() {
+    let mut cells = scenario_points("crash", "epaxos", "value=32KiB");
+    cells.retain(|cell| cell.setting.faults.iter().any(|(_, fault)| *fault == Fault::Restart));
+    cells.truncate(1);
+    assert!(measure(cells, "").points[0].holds());
 }
 
 #[test]
@@ -89,6 +113,10 @@ fn machine_warning_stays_with_its_own_saved_runs() {
     assert!(tables_in(&report, "custom").contains("load average 2"));
     assert!(tables_in(&report, "validity").contains("load average 2"));
     assert!(!tables_in(&report, "distant").contains("load average"));
+
+    for figure in report.sections.iter().flat_map(|section| &section.figures) {
+        assert_eq!(figure.svg().contains("may be distorted"), figure.name.starts_with("custom"), "{}", figure.name);
+    }
 }
 
 #[test]
@@ -131,6 +159,7 @@ fn stand_in_for_real_nodes(scenario_name: &str) -> Experiment {
 fn saved_by_another_build(results: &Results) -> Results {
     let mut json = serde_json::to_value(results).unwrap();
     json["program"] = "another build".into();
+    json.as_object_mut().unwrap().remove("origin");
     serde_json::from_value(json).unwrap()
 }
 

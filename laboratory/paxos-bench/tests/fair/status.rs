@@ -3,7 +3,7 @@
 
 use std::sync::atomic::AtomicBool;
 
-use paxos_bench::{Archive, Backend, Experiment, Pulse, Results, report, scenario, validity};
+use paxos_bench::{Archive, Backend, Experiment, Pulse, Question, Results, report, scenario, validity};
 
 use crate::{PARTIAL_SCENARIO, scenario_points};
 
@@ -23,13 +23,15 @@ type Command = (&'static str, &'static str, u64, Stop);
 /// Runs a shortened `hot` scenario as `bench run` does, and returns whether the report says that it is complete.
 fn run_command(archive: &Archive, (protocols, options, seed, stop): Command) -> bool {
     let hot = scenario("hot").unwrap();
-    let mut cells: Vec<_> = protocols.split(',').map(|name| scenario_points("hot", name, "").remove(0)).collect();
-    for cell in &mut cells {
-        cell.setting = cell.setting.with_all("clients=100 warm_up=5ms length=20ms").unwrap();
-    }
+    // These changes leave one point for each protocol.
+    let changes = "clients=100 warm_up=5ms length=20ms workload.conflict=0 batch=4096 pipeline=4";
+    let cells = protocols.split(',').flat_map(|name| scenario_points("hot", name, changes)).collect();
 
+    // The options leave out the changes, because `--quick` skips costly trials only in an unmodified scenario.
+    let options = format!("{options} --protocols {protocols}");
     let seeds = seed..seed + 1;
-    let mut results = Results::new(cells, Backend::Simulator, 1, PARTIAL_SCENARIO, options);
+    let mut results = Results::new(cells, Backend::Simulator, 1, PARTIAL_SCENARIO, &options);
+    results.question = Question::new(&changes.split(' ').map(String::from).collect::<Vec<_>>(), None).unwrap();
     archive.resume(hot, &mut results, &seeds);
 
     let mut experiments = vec![Experiment::new(hot, results.clone())];
