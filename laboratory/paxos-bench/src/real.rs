@@ -377,7 +377,7 @@ impl Runner for RealRunner<'_> {
     fn check_consistency(&mut self, verdict: &mut Verdict) -> Result<(), String> {
         // Nodes that have applied different slots can't be compared, so keep polling until two of them match.
         let deadline = self.now() + CATCH_UP_TIMEOUT;
-        while verdict.digests.is_none() && self.now() < deadline {
+        while self.nodes.len() > 1 && verdict.digests.is_none() && self.now() < deadline {
             check_interrupted(self.stop)?;
             self.collect_statuses(|statuses| statuses.values().flatten().count());
 

@@ -3,7 +3,7 @@
 
 use std::thread;
 
-use paxos_bench::{Contender, MILLISECOND, Outcome, Setting, Traffic, contenders};
+use paxos_bench::{Contender, MILLISECOND, Outcome, Setting, Traffic, contender, contenders};
 
 /// Returns the default setting with `changes` applied. These are `--set` arguments separated by spaces.
 fn setting_with(changes: &str) -> Setting {
@@ -60,6 +60,17 @@ fn threads_complete_all_operations_and_count_their_work() {
         assert!(leader.syncs > 0 && leader.written > 0 && leader.answers > 0, "{name}: {leader:?}");
         assert!(leader.busy.is_none_or(|cpu_time| cpu_time > 0), "{name}: {leader:?}");
     });
+}
+
+/// With no second node to compare its state with, the run must not wait a minute for one.
+#[test]
+fn a_single_node_goes_straight_to_the_final_reads() {
+    let multi = contender("multi").expect("a contender");
+    let outcome = multi.on_threads(&setting_with("nodes=1 rate=100 clients=2"), 1).expect("threads can use this");
+    assert!(outcome.verdict.holds(), "{:?}", outcome.verdict);
+
+    let last_request = outcome.operations.iter().map(|operation| operation.sent).max().expect("operations");
+    assert!(last_request < outcome.given_up + 50_000 * MILLISECOND);
 }
 
 #[test]
