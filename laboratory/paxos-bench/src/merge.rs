@@ -42,7 +42,7 @@ impl Results {
         merged.origin.clone_from(&earlier.origin);
 
         // With overrides, the trials also check whether a row changes places with those of other protocols.
-        if merged.points.len() > self.points.len() && !self.overrides().is_empty() && !self.backend.is_real() {
+        if merged.protocol_names() != self.protocol_names() && !self.overrides().is_empty() && !self.backend.is_real() {
             for point in &mut merged.points {
                 point.lacks_trials = true;
             }
@@ -61,8 +61,8 @@ impl Results {
             return None;
         }
 
-        let has_all_protocols = earlier.points.iter().all(|point| self.has_protocol_of(point));
-        let plan = if has_all_protocols { self.clone() } else { self.plan_with_protocols_of(earlier, scenario)? };
+        let keeps_order = self.protocol_names().starts_with(&earlier.protocol_names());
+        let plan = if keeps_order { self.clone() } else { self.plan_with_protocols_of(earlier, scenario)? };
 
         // Which points are skipped after an overload depends on the seeds.
         let is_shared = self.stops_at_overload() || plan.has_same_points_as(earlier) && plan.has_same_points_as(self);
@@ -122,6 +122,10 @@ impl Results {
             matches.map(|(_, other)| *other).min_by_key(|other| other.cell.key() != point.cell.key())
         };
         wanted.points.iter().map(find).collect()
+    }
+
+    fn protocol_names(&self) -> Vec<&'static str> {
+        self.distinct_by(|cell| cell.contender.name).map(|cell| cell.contender.name).collect()
     }
 
     fn has_protocol_of(&self, point: &Measured) -> bool {

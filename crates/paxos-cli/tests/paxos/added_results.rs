@@ -78,6 +78,16 @@ fn results_share_a_table_only_if_their_input_files_had_the_same_contents() {
 }
 
 #[test]
+fn more_runs_keep_the_order_of_the_protocols() {
+    let directory = tempfile::tempdir().unwrap();
+    measure(directory.path(), "distant --runs 1 --protocols multi,cas");
+    measure(directory.path(), "distant --runs 1 --protocols cas,multi --seed 1");
+
+    let points = &report_files(directory.path())["points.csv"];
+    assert!(points.find("Multi-Paxos").unwrap() < points.find("CASPaxos").unwrap(), "{points}");
+}
+
+#[test]
 fn bare_figures_are_kept_and_redrawn() {
     let directory = tempfile::tempdir().unwrap();
     let bare_figure = || fs::read_to_string(directory.path().join("paxos-bench/figures/custom-bare.svg")).unwrap();
