@@ -32,8 +32,9 @@ The node implements the protocol described in Maelstrom's documentation. This pr
 but they don't run Maelstrom itself.
 
 Each test needs an empty directory. The script names one after Maelstrom's process ID, in maelstrom-data next to the \
-script, so run one test per Maelstrom process. You can delete maelstrom-data between tests. Don't give --data a \
-relative path in a script, because Maelstrom runs it in the system's temporary directory.
+script, so run one test per Maelstrom process. In a container, where that ID repeats, delete maelstrom-data \
+between tests. Don't give --data a relative path in a script, because Maelstrom runs it in the system's \
+temporary directory.
 
 With --new-cluster, a node that already has data refuses to start. If your test kills and restarts nodes, first create \
 each node's data by hand as shown above, with the test's node_id and node_ids (n0, n1, ...). In the script, pass that \

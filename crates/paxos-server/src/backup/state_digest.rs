@@ -6,11 +6,11 @@
 //! because it reaches the last slots only when a peer says that they are chosen. By then, the node could have served
 //! clients from the rewritten state, or have replaced its log with a snapshot of it.
 //!
-//! For the same reason, the digest covers the node's latest votes too. A follower may stop before it learns that an
-//! acknowledged command is chosen, but every quorum includes a node that has voted for that command.
+//! For the same reason, the digest covers the node's latest votes too, up to the first gap. Otherwise, followers that
+//! stop before they learn that an acknowledged command is chosen could form a quorum that never checks it.
 //!
 //! A false alarm would be an outage, so the file also holds a hash of the entries that led to the state, and applies
-//! only to a log that contains them. It therefore stays valid after a crash, until a snapshot replaces those entries.
+//! only to a log that contains them. It therefore stays valid after a crash, until those entries are replaced.
 
 use std::{
     fs,
