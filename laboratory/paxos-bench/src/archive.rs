@@ -86,13 +86,22 @@ impl Archive {
         let is_continued = results.shared_plan(&saved_results, scenario).is_some();
         let mut saved_points = results.counterparts_in(&saved_results);
 
-        // Continue with the longer measurement if an earlier command found a point's first one to be too short.
         for (point, saved) in results.points.iter_mut().zip(&mut saved_points) {
-            let Some(lengthened) = saved.filter(|saved| saved.first_setting.is_some()) else { continue };
+            let Some(earlier) = *saved else { continue };
             if is_continued {
-                point.cell.setting = lengthened.cell.setting.clone();
-                point.first_setting.clone_from(&lengthened.first_setting);
-            } else if !lengthened.cell.is_equivalent_to(&point.cell) {
+                point.saved_seeds = earlier.runs.iter().map(|run| run.seed).collect();
+            }
+            if earlier.first_setting.is_none() || earlier.cell.is_equivalent_to(&point.cell) {
+                continue;
+            }
+
+            // An earlier command has lengthened this point. The length follows from all of its runs, so a simulation
+            // with more seeds starts over, as a single command would.
+            let has_all_seeds = seeds.clone().all(|seed| point.saved_seeds.contains(&seed));
+            if is_continued && (has_all_seeds || results.backend.is_real()) {
+                point.cell.setting = earlier.cell.setting.clone();
+                point.first_setting.clone_from(&earlier.first_setting);
+            } else {
                 *saved = None;
             }
         }

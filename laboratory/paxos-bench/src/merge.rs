@@ -6,8 +6,8 @@
 //! an earlier point is part of it only if it had the same settings, however they were written.
 
 use crate::{
-    Cell, Contender, Effort, Fault, Flaw, Measured, Missing, Results, Run, Scenario, Setting, Time, flaw::Harm,
-    format_option,
+    Cell, Contender, Effort, Fault, Flaw, Measured, Missing, Question, Results, Run, Scenario, Setting, Time,
+    flaw::Harm, format_option,
 };
 
 impl Results {
@@ -42,7 +42,8 @@ impl Results {
         merged.origin.clone_from(&earlier.origin);
 
         // With overrides, the trials also check whether a row changes places with those of other protocols.
-        if merged.protocol_names() != self.protocol_names() && !self.overrides().is_empty() && !self.backend.is_real() {
+        let is_replanned = merged.protocol_names() != self.protocol_names() || merged.overrides() != self.overrides();
+        if is_replanned && !self.overrides().is_empty() && !self.backend.is_real() {
             for point in &mut merged.points {
                 point.lacks_trials = true;
             }
@@ -61,16 +62,18 @@ impl Results {
             return None;
         }
 
-        let keeps_order = self.protocol_names().starts_with(&earlier.protocol_names());
-        let plan = if keeps_order { self.clone() } else { self.plan_with_protocols_of(earlier, scenario)? };
+        let keeps_order =
+            self.protocol_names().starts_with(&earlier.protocol_names()) && self.change_order(earlier).is_sorted();
+        let plan = if keeps_order { self.clone() } else { self.plan_after(earlier, scenario)? };
 
         // Which points are skipped after an overload depends on the seeds.
         let is_shared = self.stops_at_overload() || plan.has_same_points_as(earlier) && plan.has_same_points_as(self);
         is_shared.then_some(plan)
     }
 
-    /// Plans this command again, with the protocols of `earlier` in front of its own.
-    fn plan_with_protocols_of(&self, earlier: &Self, scenario: &Scenario) -> Option<Self> {
+    /// Plans this command again, with the protocols of `earlier` in front of its own, and with its `--set` options in
+    /// the order that `earlier` has. That order decides which setting is on a figure's horizontal axis.
+    fn plan_after(&self, earlier: &Self, scenario: &Scenario) -> Option<Self> {
         let mut protocols: Vec<&Contender> = Vec::new();
         for Measured { cell, .. } in earlier.points.iter().chain(&self.points) {
             if !protocols.iter().any(|listed| listed.name == cell.contender.name) {
@@ -78,7 +81,7 @@ impl Results {
             }
         }
 
-        let mut options = self.options_without("--protocols");
+        let mut options = self.options_without(&["--protocols", "--set"]);
         let mut cells = Vec::new();
         if self.has_option("--protocols") && earlier.has_option("--protocols") {
             let names: Vec<_> = protocols.iter().map(|contender| contender.name).collect();
@@ -89,8 +92,28 @@ impl Results {
         }
         cells.extend(scenario.cells_of(self.effort(), &protocols));
 
-        let cells = self.question.points_on(&self.backend, scenario, cells).ok()?;
+        let order = self.change_order(earlier);
+        let set_options = self.set_options();
+        options.extend(order.iter().filter_map(|index| set_options.get(*index)).flat_map(|option| [" ", option]));
+
+        let changes = order.iter().map(|index| self.question.changes[*index].clone()).collect();
+        let question = Question { changes, ..self.question.clone() };
+        let cells = question.points_on(&self.backend, scenario, cells).ok()?;
         Some(Self::new(cells, self.backend.clone(), self.seeds, self.whole, &options))
+    }
+
+    /// Returns the indices of this command's `--set` options, in the order in which `earlier` has those options.
+    fn change_order(&self, earlier: &Self) -> Vec<usize> {
+        let [own_options, earlier_options] = [self, earlier].map(Self::set_options);
+        let earlier_keys = earlier.overridden_keys();
+
+        let mut order: Vec<usize> = (0..self.question.changes.len()).collect();
+        order.sort_by_key(|index| {
+            let (key, _) = &self.question.changes[*index];
+            let same_option = earlier_options.iter().position(|option| Some(option) == own_options.get(*index));
+            same_option.or_else(|| earlier_keys.iter().position(|earlier_key| earlier_key == key))
+        });
+        order
     }
 
     /// Returns whether this plan has exactly the points of `other`, as far as the protocols of `other` are concerned.
@@ -139,12 +162,18 @@ impl Results {
 }
 
 impl Measured {
-    /// Adds the runs of `earlier` that used other seeds. Returns `None` if only one of the two has been lengthened, or
-    /// if their runs with the same seed differ, as they do on real nodes.
+    /// Adds the runs of `earlier` that used other seeds. Returns `None` if two runs with the same seed differ, as they
+    /// do on real nodes.
     fn merged_with(&self, earlier: &Self) -> Option<Self> {
+        // Runs of different lengths can't be pooled. The new ones replace the others once they cover all the seeds.
+        if self.cell.setting.in_canonical_order() != earlier.cell.setting.in_canonical_order() {
+            let is_unfinished = self.lacks_runs() || earlier.runs.iter().any(|run| self.needs_run(run.seed));
+            let unfinished = || Self { requested_seeds: self.requested_seeds.clone(), ..earlier.clone() };
+            return Some(if is_unfinished { unfinished() } else { self.clone() });
+        }
+
         let contradicts = |run: &Run| earlier.runs.iter().any(|old| old.seed == run.seed && old.latency != run.latency);
-        let has_same_setting = self.cell.setting.in_canonical_order() == earlier.cell.setting.in_canonical_order();
-        if !has_same_setting || self.runs.iter().any(contradicts) {
+        if self.runs.iter().any(contradicts) {
             return None;
         }
 

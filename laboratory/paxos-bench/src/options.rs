@@ -33,17 +33,20 @@ impl Results {
         changes.map(|change| key_of(change.trim_start_matches(['\'', '"']))).collect()
     }
 
-    /// Returns all the options except the one called `name`.
-    pub(crate) fn options_without(&self, name: &str) -> String {
-        split(&self.options).filter(|option| name_of(option) != name).map(format_saved_option).collect()
+    /// Returns each `--set` option with its value, as the user typed it.
+    pub(crate) fn set_options(&self) -> Vec<&str> {
+        split(&self.options).filter(|option| name_of(option) == "--set").collect()
+    }
+
+    /// Returns all the options except those with these `names`.
+    pub(crate) fn options_without(&self, names: &[&str]) -> String {
+        split(&self.options).filter(|option| !names.contains(&name_of(option))).map(format_saved_option).collect()
     }
 
     /// Returns the options that change what is measured, leaving out those that select protocols and seeds.
     pub(crate) fn options_without_selectors(&self) -> String {
         // Reports from version 0.3.0 use the last two.
-        let selectors = ["--protocols", "--runs", "--seed", "--seeds", "--first-seed"];
-        let options = split(&self.options).filter(|option| !selectors.contains(&name_of(option)));
-        options.map(format_saved_option).collect()
+        self.options_without(&["--protocols", "--runs", "--seed", "--seeds", "--first-seed"])
     }
 }
 

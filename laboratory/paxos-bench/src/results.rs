@@ -50,6 +50,9 @@ pub struct Measured {
     /// The setting with which the point was first run, if its measurement was too short and has been lengthened.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) first_setting: Option<Setting>,
+    /// The seeds of the runs that earlier commands have saved. They are run again if the measurement's length changes.
+    #[serde(skip)]
+    pub(crate) saved_seeds: Vec<u64>,
 }
 
 /// The reason why a point has no results or too few runs.
@@ -176,6 +179,7 @@ impl Results {
                 lacks_trials: false,
                 requested_seeds: Some(0..seeds),
                 first_setting: None,
+                saved_seeds: Vec::new(),
             }
         };
 
@@ -246,11 +250,11 @@ impl Results {
         }
     }
 
-    /// Makes those of the selected cells' requested runs that are missing and have one of these `seeds`.
+    /// Makes those of the selected cells' requested or saved runs that are missing and have one of these `seeds`.
     fn run_cells(
         &mut self,
         is_selected: &dyn Fn(&Cell) -> bool,
-        seeds: Range<u64>,
+        seeds: impl Iterator<Item = u64>,
         stop: &AtomicBool,
         progress: &(dyn Fn() + Sync),
     ) {
@@ -268,7 +272,8 @@ impl Results {
                 let cell = {
                     let point = lock_point();
                     let is_requested = point.requested_seeds.as_ref().is_some_and(|seeds| seeds.contains(&seed));
-                    (is_requested && point.needs_run(seed)).then(|| point.cell.clone())
+                    let is_wanted = is_requested || point.saved_seeds.contains(&seed);
+                    (is_wanted && point.needs_run(seed)).then(|| point.cell.clone())
                 };
                 match cell.map(|cell| backend.run_until_stopped(&cell, seed, stop)) {
                     Some(Ok(run)) => lock_point().runs.push(run),

@@ -13,13 +13,15 @@ use serde_json::Value;
 const PROTOCOLS: [&str; 3] = ["multi", "raft", "cas"];
 
 /// The scenario and the overrides of each small experiment.
-const EXPERIMENTS: [(&str, &[&str]); 4] = [
+const EXPERIMENTS: [(&str, &[&str]); 5] = [
     // With two varied settings, each curve's colour depends on the other protocols.
     ("custom", &["network=1ms,2ms,3ms", "clients=2,3"]),
     // The order of these options shows in the settings.
     ("custom", &["delay=1-2:1ms", "delay=1-3:2ms", "slow-disk=2:2", "slow-disk=3:4", "clients=4"]),
     // In the trial runs with leases, the protocols change places.
     ("custom", &["network=2ms", "reads=90", "clients=6"]),
+    // Some seeds need a longer measurement than others.
+    ("custom", &["clients=4", "loss=60"]),
     ("distant", &[]),
 ];
 
@@ -33,15 +35,18 @@ fn a_report_is_the_same_however_its_runs_are_split_into_commands() {
         // Each command makes one run of one protocol.
         let pieces = PROTOCOLS.into_iter().flat_map(|protocol| [(protocol, 0), (protocol, 1)]).collect();
         let mut protocols = Vec::new();
-        let mut options = String::new();
+        let mut first_options = None;
         for (protocol, run) in shuffled(pieces, seed) {
             if !protocols.contains(&protocol) {
                 protocols.push(protocol);
             }
             let overrides = shuffled(overrides.to_vec(), (seed, protocol, run));
-            options = overrides.iter().flat_map(|change| [" --set ", change]).collect();
+            let options: String = overrides.iter().flat_map(|change| [" --set ", change]).collect();
             measure(split.path(), &format!("{scenario} --protocols {protocol} --runs 1 --seed {run}{options}"));
+            first_options.get_or_insert(options);
         }
+
+        let options = first_options.unwrap();
         measure(whole.path(), &format!("{scenario} --protocols {} --runs 2{options}", protocols.join(",")));
 
         let [split_files, whole_files] = [&split, &whole].map(|directory| report_files(directory.path()));

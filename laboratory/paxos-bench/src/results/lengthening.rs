@@ -1,14 +1,14 @@
 //! Repeats the points whose measurement turns out to be too short. The benchmark derives a length from an estimate of
 //! the latency, and a wrong estimate shouldn't cost the user a result.
 
-use std::{ops::Range, sync::atomic::AtomicBool};
+use std::{collections::BTreeSet, ops::Range, sync::atomic::AtomicBool};
 
 use super::{Measured, Missing, Results};
 use crate::window::{ExplicitSettings, format_time};
 
 impl Results {
-    /// Marks the points whose measurement is too short as failed, unless repeating these `seeds` with a longer one
-    /// gives a result. A length that the user has set is never changed.
+    /// Marks the points whose measurement is too short as failed, unless repeating these `seeds` and the saved ones
+    /// with a longer one gives a result. A length that the user has set is never changed.
     pub(super) fn check_lengths(&mut self, seeds: &Range<u64>, stop: &AtomicBool) {
         let is_overridden = |key| self.overridden_keys().contains(&key);
         let explicit = ExplicitSettings { warm_up: is_overridden("warm_up"), ..ExplicitSettings::default() };
@@ -16,8 +16,13 @@ impl Results {
         let is_derived = !self.overrides().is_empty() && !is_overridden("length");
         let is_real = self.backend.is_real();
 
+        let saved_seeds = self.points.iter().flat_map(|point| point.saved_seeds.iter().copied());
+        let all_seeds: BTreeSet<u64> = seeds.clone().chain(saved_seeds).collect();
+
         // Every repetition at least doubles the length, so the cost of the next one eventually ends the loop.
         loop {
+            self.run_cells(&|_| true, all_seeds.iter().copied(), stop, &|| {});
+
             let mut is_any_lengthened = false;
             for point in self.points.iter_mut().filter(|point| point.holds()) {
                 let Err(mut reason) = point.cell.setting.check_runs(&point.all_runs()) else { continue };
@@ -35,7 +40,6 @@ impl Results {
             if !is_any_lengthened {
                 return;
             }
-            self.run_cells(&|_| true, seeds.clone(), stop, &|| {});
         }
     }
 }
