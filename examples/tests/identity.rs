@@ -133,11 +133,11 @@ fn a_joining_node_with_the_wrong_members_stops<P: Log>() {
     }
 }
 
-/// n4 believes that it forms a quorum with n3, but n1 and n2 could be choosing other values at the same time. The
-/// network loses every `Hello`, so n4 can't find this out.
+/// Each of n3 and n4 believes that the two form a quorum, but their other members could be choosing other values at the
+/// same time. The network loses every `Hello`, so n4 can't find this out.
 fn a_joining_node_ignores_a_peer_until_it_has_confirmed_the_members<P: Log>() {
     let n3 = NodeId(3);
-    let replicas = [(n3, P::changeable(n3, majority(3))), (N4, P::changeable(N4, majority_of([2, 3, 4])))];
+    let replicas = [(n3, P::changeable(n3, majority_of([3, 4, 5]))), (N4, P::changeable(N4, majority_of([2, 3, 4])))];
     let mut nodes = replicas.map(|(id, mut replica)| {
         // Only n4 runs the check, as if n3 had been a member for a long time.
         if id == N4 {
@@ -146,7 +146,8 @@ fn a_joining_node_ignores_a_peer_until_it_has_confirmed_the_members<P: Log>() {
         (id, replica)
     });
 
-    let mut events = VecDeque::from([(n3, Event::Start), (N4, Event::Start), (N4, Event::Request(Request::Campaign))]);
+    let mut events = VecDeque::from([(n3, Event::Start), (N4, Event::Start)]);
+    events.extend([n3, N4].map(|id| (id, Event::Request(Request::Campaign))));
     let mut delivered_to_n4 = 0;
     while let Some((id, event)) = events.pop_front() {
         let (_, replica) = nodes.iter_mut().find(|(node, _)| *node == id).unwrap();
@@ -161,7 +162,7 @@ fn a_joining_node_ignores_a_peer_until_it_has_confirmed_the_members<P: Log>() {
             }
         }
     }
-    assert!(delivered_to_n4 > 0, "n3 takes part in the election");
+    assert!(delivered_to_n4 > 0, "n3 asks for the support of n4");
 }
 
 fn a_joining_node_that_lists_no_member_stops_when_it_is_added<P: Log>() {
