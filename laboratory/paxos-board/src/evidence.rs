@@ -30,9 +30,9 @@ pub(crate) fn describe_invariant(invariant: Invariant, has_slots: bool, promises
         Invariant::ChosenStaysChosen => {
             format!("Once a value is chosen, every higher ballot proposes that value{scope}.")
         }
-        Invariant::DurableBeforeVote => "Every promise and vote is on disk before it is sent.".to_owned(),
+        Invariant::DurableBeforeVote => "A promise or vote is sent only once it would survive a restart.".to_owned(),
         Invariant::LogsArePrefixes => "Every node learns the log in order and without gaps.".to_owned(),
-        Invariant::FreshReads => "A read reflects everything that any client saw before it started.".to_owned(),
+        Invariant::FreshReads => "A read reflects every value that any node learned before it started.".to_owned(),
         Invariant::Visibility => "If two committed commands conflict, one depends on the other.".to_owned(),
         Invariant::SameOrder => "All nodes execute conflicting commands in the same order.".to_owned(),
     }
@@ -106,7 +106,8 @@ pub(crate) fn chosen_question<V: Decree>(observer: &Observer<V>, chosen: &[Chose
     }
 }
 
-/// Returns two facts from the run that together violate `invariant`.
+/// Returns two facts from the run that together violate `invariant`. They stay on display as the run continues, so
+/// anything that can still change is in the past tense.
 pub(crate) fn violation_evidence<V: Decree>(
     history: &History<V>,
     invariant: Invariant,
@@ -140,13 +141,14 @@ pub(crate) fn violation_evidence<V: Decree>(
         {
             Some([
                 fact(format!("{violator_names} voted to let the old voters shut down.")),
-                fact(format!("Some chosen values from the old voters' slots are not on disk at {violator_names}.")),
+                fact(format!("Some chosen values from the old voters' slots were not on disk at {violator_names}.")),
             ])
         }
         Invariant::DurableBeforeVote => {
             let commitment = fact(format!("{violator_names} made a promise or cast a vote."));
             let position = observer.last_commitment_position(violators).unwrap_or(commitment.at);
-            let not_durable = fact(format!("That promise or vote is not on disk at {violator_names}."));
+            // The record may well be on disk, if the bug is in the code that reads it back.
+            let not_durable = fact(format!("A restart of {violator_names} at that point would not have restored it."));
             Some([Evidence { at: position, ..commitment }, not_durable])
         }
         Invariant::LogsArePrefixes => Some(find_gap(observer, violators).unwrap_or_else(|| {
@@ -241,7 +243,7 @@ fn find_unrequested_value<V: Decree>(history: &History<V>, observer: &Observer<V
     let decision = observer.decisions().find(|decision| !requested_values.contains(&decision.proposal.value))?;
 
     let value = &decision.proposal.value;
-    let unrequested = observer.evidence(NodeSet::EMPTY, format!("No client has proposed {value}."));
+    let unrequested = observer.evidence(NodeSet::EMPTY, format!("No client had proposed {value}."));
     Some([observer.chosen_evidence(&decision), unrequested])
 }
 

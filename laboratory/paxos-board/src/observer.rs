@@ -331,7 +331,7 @@ impl<V: Decree> Observer<V> {
         let vote_evidence = match best_ballot {
             Some((_, Votes { chosen_position: Some(_), .. })) => return self.explain_losing_votes(node, slot, value),
             Some((proposal, votes)) => self.too_few_votes_evidence(proposal, votes),
-            None => self.evidence(NodeSet::EMPTY, format!("No node has voted for {value}{}.", self.slot_suffix(slot))),
+            None => self.evidence(NodeSet::EMPTY, format!("No node had voted for {value}{}.", self.slot_suffix(slot))),
         };
 
         let facts = [learned_evidence(self), vote_evidence];

@@ -73,7 +73,7 @@ fn describe_working_leader(leader: NodeId, observation: &Observation<'_>, is_in_
     if connectivity.quorums.is_none() {
         format!("{leader} is the leader.{}", unknown_quorums_advice(connectivity))
     } else if is_in_outage {
-        format!("{leader} is the leader. The outage will end when its next command is chosen.")
+        format!("{leader} is the leader. The outage will end when it responds to a client's command.")
     } else if connectivity.sides().len() > 1 {
         format!(
             "The service is up only on {leader}'s side. No other side can elect a leader, so clients there must wait."

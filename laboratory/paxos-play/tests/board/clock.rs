@@ -274,6 +274,30 @@ fn a_held_message_does_not_arrive() {
     assert_eq!(in_flight, run.held_messages);
 }
 
+/// The leader executes commands in slot order, so choosing later ones doesn't end the outage.
+#[test]
+fn an_outage_behind_a_held_slot_ends_as_the_status_says() {
+    let mut run = ClockedRun::with_leader("multi", 3);
+    for _ in 0..300 {
+        run.wait(5);
+        let accepts = run.view.messages.iter().filter(|message| message.text.starts_with("Accept b1.1 s0 "));
+        run.held_messages = accepts.map(Envelope::hold_key).collect();
+    }
+
+    let chosen = run.view.chosen.as_ref().expect("the votes show it");
+    assert!(!chosen.is_empty() && chosen.iter().all(|value| value.slot.as_deref() != Some("s0")), "{chosen:?}");
+    assert_eq!(run.clock().status, "n1 is the leader. The outage will end when it responds to a client's command.");
+
+    let has_response =
+        |run: &ClockedRun| run.view.client.iter().flat_map(|client| &client.calls).any(|call| call.answer.is_some());
+    run.held_messages.clear();
+    for _ in 0..100 {
+        assert_eq!(run.clock().outages[0].ended.is_some(), has_response(&run), "{}", run.timeline());
+        run.wait(1);
+    }
+    assert!(has_response(&run));
+}
+
 /// The script alone must reproduce a timed run, so that a shared link shows what its sender saw and `paxos run` can
 /// replay it.
 #[test]

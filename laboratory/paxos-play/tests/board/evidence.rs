@@ -78,6 +78,28 @@ fn the_table_shows_each_vote_that_the_evidence_cites() {
     assert!(citation_count > 100, "only {citation_count} facts cite a vote or proposal");
 }
 
+/// The page may show the record on disk: it can be synced later, and L1's recovery skips a record that is there.
+#[test]
+fn a_restart_loses_what_the_evidence_says_is_not_durable() {
+    for mutant in ["B1", "B2", "E5", "E6", "L1", "M1", "R9"] {
+        let script = mutant_script(mutant);
+        let response = show_final_position(&script);
+        let invariant = response.view.invariants.iter().find(|invariant| invariant.name == "DurableBeforeVote");
+        let Evidence { text, nodes, at } = &invariant.expect("an invariant").facts[1];
+        let node = &nodes[0];
+        assert_eq!(*text, format!("A restart of {node} at that point would not have restored it."));
+
+        let (header, _) = script.split_once(&format!("\n{}", response.commands[0])).expect("a command");
+        let until_violation = format!("{header}\n{}", response.commands[..*at].join("\n"));
+        let state_after = |commands: &str| {
+            let view = show_final_position(&format!("{until_violation}\n{commands}")).view;
+            let member = view.nodes.into_iter().find(|member| member.name == *node).expect("a node");
+            (member.promised, member.accepted)
+        };
+        assert_ne!(state_after(""), state_after(&format!("crash {node}\nrestart {node}")), "{mutant}");
+    }
+}
+
 #[test]
 fn the_evidence_explains_what_the_table_alone_does_not() {
     for (mutant, expected) in [
