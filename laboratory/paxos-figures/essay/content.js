@@ -2,8 +2,8 @@
 
 import { LABELS, SCENES, isPlayground, replay, ruleText } from "./data.js";
 import { currentProgress, currentRun, currentScreen, isAtEndOfScene, isOnTitleScreen, reader } from "./navigation.js";
-import { enterScene, goBack, goForward, hasProgress, pick, resetScene, showMe } from "./navigation.js";
-import { eraseAllProgress, placeToResume, restorePlace } from "./storage.js";
+import { enterScene, goBack, goForward, hasProgress, pick, showMe } from "./navigation.js";
+import { eraseAllProgress, eraseScene, placeToResume, restoreSavedPlaces } from "./storage.js";
 
 /** @import { Run, State } from "./data.js" */
 
@@ -77,8 +77,8 @@ function resumeOffer() {
   if (!place) return [];
 
   const resume = () => {
+    restoreSavedPlaces();
     enterScene(place.sceneIndex);
-    restorePlace(place);
   };
   return [{ label: `${LABELS.resume} ${SCENES[place.sceneIndex].title}`, className: "offer", action: resume }];
 }
@@ -94,8 +94,7 @@ function restartOffer() {
     return hasStarted ? [{ label: LABELS["start-again"], className, action: eraseAllProgress }] : [];
   }
 
-  const action = () => resetScene(reader.sceneIndex);
-  return reader.notice === "returned" ? [{ label: LABELS["restart-scene"], className, action }] : [];
+  return reader.notice === "returned" ? [{ label: LABELS["restart-scene"], className, action: eraseScene }] : [];
 }
 
 /**

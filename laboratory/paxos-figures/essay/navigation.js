@@ -151,7 +151,7 @@ export function goForward() {
   }
 }
 
-/** Undoes the last move or pick. If there is none, goes to the previous screen. */
+/** Undoes the last move or pick. If there is none, goes to the previous screen, or where the reader left its scene. */
 export function goBack() {
   const run = currentRun();
   const { path, picked } = currentProgress();
@@ -164,7 +164,7 @@ export function goBack() {
     showScreen(currentScreenIndex() - 1);
   } else {
     enterScene(reader.sceneIndex - 1);
-    if (!hasProgress(reader.sceneIndex)) showScreen(currentScene().screens.length - 1);
+    if (reader.sceneIndex === 0) showScreen(currentScene().screens.length - 1);
   }
 }
 

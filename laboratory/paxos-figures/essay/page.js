@@ -29,6 +29,7 @@ function start() {
     followUrl();
     render();
   });
+  addEventListener("storage", restoreSavedPlaces);
 
   // Check for a reload first, because `followUrl` may rewrite the URL.
   const place = placeBeforeReload();
@@ -161,7 +162,7 @@ function activate({ action, target }) {
   const isSameScreen = currentScreen() === previousScreen;
   render({ animatesLastMove: isSameScreen && currentProgress().path.length > previousMoveCount });
 
-  if (action !== goBack) saveForNextVisit();
+  if (action !== goBack) saveForNextVisit(previousScreen);
   if (!isSameScreen || !target) scrollTo(0, 0);
 }
 

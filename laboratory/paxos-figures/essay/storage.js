@@ -1,46 +1,54 @@
 // Saves and restores the reader's *place* in each scene: their current screen, and their progress on every screen.
 //
-// Local storage has each scene's place under its own key, so that two tabs don't overwrite each other's scenes, and a
-// copy of the latest one, which the reader can resume. It changes only when the reader moves on, because looking back
-// or opening a bookmark must not overwrite it. Session storage always has the place on display, for a reload.
+// Local storage has each scene's place under its own key, and a copy of the latest one, which the reader can resume.
+// Saving never undoes a finished screen or moves a place back, because the reader may be looking back or using an older
+// tab. Session storage always has the place on display, for a reload.
 
-import { LABELS, SCENES, isTask, replay } from "./data.js";
+import { LABELS, SCENES, isPlayground, isTask, replay } from "./data.js";
 import { ignoreErrors } from "./dom.js";
 import { currentScene, currentScreenIndex, initialMoveCount, interactiveRun, progressOn } from "./navigation.js";
-import { reader, resetScene } from "./navigation.js";
+import { hasProgress, reader, resetScene } from "./navigation.js";
 
-/** @import { Scene, Screen } from "./data.js" */
+/** @import { Screen } from "./data.js" */
 /** @import { Progress } from "./navigation.js" */
 
 /** @typedef {{ sceneIndex: number, screenIndex: number, progress: Progress[] }} Place */
 
 const LATEST_PLACE_KEY = `invent-paxos-${LABELS.language}`;
+const SCENE_KEYS = SCENES.map(({ id }) => `${LATEST_PLACE_KEY}-${id}`);
 
 export function saveForReload() {
-  ignoreErrors(() => sessionStorage.setItem(LATEST_PLACE_KEY, serialisePlace()));
+  ignoreErrors(() => sessionStorage.setItem(LATEST_PLACE_KEY, serialise(currentPlace())));
 }
 
-/** Skips the opening scene, which has nothing to lose. */
-export function saveForNextVisit() {
-  if (reader.sceneIndex === 0) return;
+/**
+ * Saves only if the reader has got further, in this scene or by reaching it. The opening has nothing to lose.
+ * @param {Screen} playedScreen Where the reader has just acted. This tab's copy of other screens may be out of date.
+ */
+export function saveForNextVisit(playedScreen) {
+  const { sceneIndex } = reader;
+  const saved = savedPlace(SCENE_KEYS[sceneIndex]);
+  const progress = currentScene().screens.map((screen, index) => {
+    const shown = progressOn(screen);
+    const old = saved?.progress[index] ?? shown;
+    const kept = screen === playedScreen && !isFinished(screen, old) ? shown : old;
+    return { ...kept, done: new Set([...old.done, ...shown.done]) };
+  });
+  const place = { sceneIndex, screenIndex: Math.max(saved?.screenIndex ?? 0, currentScreenIndex()), progress };
 
-  for (const key of [sceneKey(currentScene()), LATEST_PLACE_KEY]) {
-    ignoreErrors(() => localStorage.setItem(key, serialisePlace()));
-  }
+  const hasAdvanced = saved ? serialise(place) !== serialise(saved) : sceneIndex > 0 && hasProgress(sceneIndex);
+  const isNextScene = sceneIndex === (savedPlace(LATEST_PLACE_KEY)?.sceneIndex ?? 0) + 1;
+  if (hasAdvanced || isNextScene) save(place);
 }
 
-/** Restores the reader's place in every scene that they have played on an earlier visit. */
+/** Restores the reader's place in every scene that they have played, except the one on display. */
 export function restoreSavedPlaces() {
   // Earlier versions saved only the latest place, which the next move in another scene would overwrite.
-  ignoreErrors(() => {
-    const json = localStorage.getItem(LATEST_PLACE_KEY) ?? "";
-    const key = sceneKey(JSON.parse(json));
-    if (!localStorage.getItem(key)) localStorage.setItem(key, json);
-  });
+  const latest = savedPlace(LATEST_PLACE_KEY);
+  if (latest && !savedPlace(SCENE_KEYS[latest.sceneIndex])) save(latest);
 
-  for (const scene of SCENES) {
-    const place = savedPlace(sceneKey(scene));
-    if (place) restorePlace(place);
+  for (const place of SCENE_KEYS.map(savedPlace)) {
+    if (place && place.sceneIndex !== reader.sceneIndex) restorePlace(place);
   }
 }
 
@@ -72,12 +80,30 @@ export function restorePlace({ sceneIndex, screenIndex, progress }) {
 /** Erases the reader's progress in every scene, both on the page and in storage. */
 export function eraseAllProgress() {
   for (const index of SCENES.keys()) resetScene(index);
-  for (const key of [...SCENES.map(sceneKey), LATEST_PLACE_KEY]) ignoreErrors(() => localStorage.removeItem(key));
+  for (const key of [LATEST_PLACE_KEY, ...SCENE_KEYS]) ignoreErrors(() => localStorage.removeItem(key));
 }
 
-/** @param {Scene} scene */
-function sceneKey({ id }) {
-  return `${LATEST_PLACE_KEY}-${id}`;
+/** Erases the reader's progress in the current scene, both on the page and in storage. */
+export function eraseScene() {
+  resetScene(reader.sceneIndex);
+  save(currentPlace());
+}
+
+/**
+ * @param {Screen} screen
+ * @param {Progress} progress
+ */
+function isFinished(screen, { path, picked }) {
+  // Only the correct repair has no run.
+  const run = interactiveRun(screen, picked);
+  return run ? !isPlayground(screen) && replay(run, path).state.isSolved : picked !== null;
+}
+
+/** @param {Place} place */
+function save(place) {
+  for (const key of [SCENE_KEYS[place.sceneIndex], LATEST_PLACE_KEY]) {
+    ignoreErrors(() => localStorage.setItem(key, serialise(place)));
+  }
 }
 
 /** @param {string} key */
@@ -85,10 +111,16 @@ function savedPlace(key) {
   return ignoreErrors(() => parsePlace(localStorage.getItem(key)));
 }
 
-function serialisePlace() {
-  const { id, screens } = currentScene();
-  const stored = screens.map(progressOn).map((progress) => ({ ...progress, done: [...progress.done] }));
-  return JSON.stringify({ id, position: currentScreenIndex(), stored });
+/** @returns {Place} */
+function currentPlace() {
+  const progress = currentScene().screens.map(progressOn);
+  return { sceneIndex: reader.sceneIndex, screenIndex: currentScreenIndex(), progress };
+}
+
+/** @param {Place} place */
+function serialise({ sceneIndex, screenIndex, progress }) {
+  const stored = progress.map(({ path, picked, done }) => ({ path, picked, done: [...done] }));
+  return JSON.stringify({ id: SCENES[sceneIndex].id, position: screenIndex, stored });
 }
 
 /**
@@ -104,7 +136,7 @@ function parsePlace(json) {
   if (sceneIndex < 0) return undefined;
 
   const { screens } = SCENES[sceneIndex];
-  if (!isIndexOf(screens, screenIndex) || stored.length > screens.length) return undefined;
+  if (![...screens.keys()].includes(screenIndex) || stored.length > screens.length) return undefined;
   if (!stored.every((progress, index) => isReachable(screens[index], progress))) return undefined;
 
   const progress = stored.map(({ path, picked, done }) => ({ path, picked, done: new Set(done) }));
@@ -118,17 +150,9 @@ function parsePlace(json) {
  */
 function isReachable(screen, { path, picked }) {
   const options = isTask(screen) ? screen.runs : screen.repairs;
-  const isValidPick = picked === null || isIndexOf(options, picked);
+  const isValidPick = [null, ...options.keys()].includes(picked);
   if (!isValidPick || !Array.isArray(path)) return false;
 
   const run = interactiveRun(screen, picked);
   return !run || replay(run, path).moves.length >= initialMoveCount(screen, run);
-}
-
-/**
- * @param {unknown[]} items
- * @param {number} index
- */
-function isIndexOf(items, index) {
-  return Number.isInteger(index) && index >= 0 && index < items.length;
 }

@@ -163,7 +163,8 @@ export const withoutRecentCss = (source) =>
  * @param {ReturnType<typeof start>} browser
  * @param {string} url
  * @param {{ width?: number, height?: number, dark?: boolean, still?: boolean, hasFrames?: boolean, first?: () => void,
- *   hasScripts?: boolean }} [screen] `first` runs before the scripts of each page.
+ *   hasScripts?: boolean, beside?: { browserContextId: string } }} [screen] `first` runs before the scripts of each
+ *   page. `beside` is another page whose storage this one shares, as a second tab does. Closing either closes both.
  */
 export async function open({ send, listeners }, url, screen = {}) {
   const {
@@ -174,6 +175,7 @@ export async function open({ send, listeners }, url, screen = {}) {
     hasFrames = false,
     first,
     hasScripts = true,
+    beside,
   } = screen;
 
   /**
@@ -181,7 +183,7 @@ export async function open({ send, listeners }, url, screen = {}) {
    * @type {string[]}
    */
   const errors = [];
-  const { browserContextId } = await send("Target.createBrowserContext");
+  const { browserContextId } = beside ?? (await send("Target.createBrowserContext"));
   const { targetId } = await send("Target.createTarget", { url: "about:blank", browserContextId });
   const { sessionId } = await send("Target.attachToTarget", { targetId, flatten: true });
   const sendToPage = (/** @type {string} */ method, /** @type {object} */ params = {}) =>
@@ -262,6 +264,7 @@ export async function open({ send, listeners }, url, screen = {}) {
   };
 
   return {
+    browserContextId,
     errors,
     value,
     until,

@@ -28,6 +28,8 @@ export class Model {
   nodes = new Map(["n1", "n2", "n3"].map((id) => [id, { promise: 0, highestBallot: 0 }]));
 
   chosen = new Set();
+  /** @type {Map<string, Set<string>>} For each value and ballot, the nodes that have ever voted for it. */
+  votersByVote = new Map();
   /** The values that clients have been given. */
   answers = new Set();
   refusedProposals = 0;
@@ -42,7 +44,12 @@ export class Model {
    */
   constructor(design, moves) {
     this.design = design;
-    for (const { kind, from, to } of moves) this[kind](from, to);
+    for (const move of moves) this.play(move);
+  }
+
+  /** @param {Move} move */
+  play({ kind, from, to }) {
+    this[kind](from, to);
   }
 
   get hasTwoValues() {
@@ -83,7 +90,7 @@ export class Model {
     if (this.refuses(acceptor, proposer, ballot)) return;
     if (this.follows(4)) acceptor.promise = ballot;
 
-    const reports = [proposer.vote, acceptor.vote].filter(Boolean);
+    const reports = this.follows(3) ? [proposer.vote, acceptor.vote].filter(Boolean) : [];
     const first = reports[0];
     const highest = reports.length === 2 && reports[1].ballot >= first.ballot ? reports[1] : first;
     const value = (this.follows(6) ? highest : first)?.value ?? WISHES[from];
@@ -97,6 +104,8 @@ export class Model {
 
   deliver(from, to) {
     const proposer = this.nodes.get(from);
+    if (!proposer.proposal) return;
+
     if (this.refuses(this.nodes.get(to), proposer, proposer.proposal.ballot)) {
       this.refusedProposals += 1;
     } else {
@@ -148,9 +157,13 @@ export class Model {
       acceptor.vote = { ballot, value };
       if (this.follows(5) && !this.design.hasErasableVotes) acceptor.promise = ballot;
       voters.add(id);
+
+      // Without rule 5, two attempts can share a ballot. Before rule 4, only the attempt tells votes apart.
+      const key = `${value} ${ballot}`;
+      this.votersByVote.set(key, new Set(this.votersByVote.get(key)).add(id));
+      if (voters.size === 2 || (this.follows(4) && this.votersByVote.get(key).size === 2)) this.chosen.add(value);
     }
 
-    if (voters.size === 2) this.chosen.add(value);
     if (voters.size === 2 || !this.follows(1)) {
       proposer.learned ??= value;
       proposer.proposal = undefined;

@@ -1,6 +1,6 @@
 // Plays every order of moves in every task of the essay, in both editions, and checks each sentence of the verdict
-// against a separate statement of what it claims. It reads the generated pages as the reader sees them (the buttons'
-// labels and the texts), and doesn't need a browser.
+// and of the task's line against a separate statement of what it claims. It reads the generated pages as the reader
+// sees them (the buttons' labels and the texts), and doesn't need a browser.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -15,7 +15,9 @@ import { Model } from "./essay-model.mjs";
 /**
  * A finished game.
  * @typedef {object} Game
- * @property {(Sentence & { isRefused: boolean })[]} buttons
+ * @property {string} line The text that sets the task, which stays on display until the last move.
+ * @property {number} given The number of moves that are made before the reader's turn.
+ * @property {(Sentence & { picture: Sentence[] })[]} buttons Each with the description of the picture that it leads to.
  * @property {Sentence[]} narration
  * @property {Sentence[]} picture The description of the final picture.
  * @property {Sentence[]} verdict
@@ -26,8 +28,7 @@ import { Model } from "./essay-model.mjs";
  * @typedef {object} Task
  * @property {(game: any) => boolean} goal Gets the `Game` with its `model` and, after a repair, `neededRepair`.
  * @property {Design} [design] Only for the tasks that three nodes play.
- * @property {number} [repair] The rule that the reader has just added, to stop the attack of the task `attack`.
- * @property {string} [attack]
+ * @property {number} [repair] The rule that the reader has just added.
  * @property {(game: any) => boolean} [moral] What the next screen says about the reader's own solution.
  */
 
@@ -54,7 +55,7 @@ const TASKS = {
   "one node": { goal: isClientUnserved },
   copies: { design: upTo(0), goal: hasTwoValues },
   "two pairs": { goal: ({ buttons }) => buttons.length === 2 },
-  "rule 1": { design: upTo(1), goal: repairHolds, repair: 1, attack: "copies" },
+  "rule 1": { design: upTo(1), goal: repairHolds, repair: 1 },
   "a majority": {
     design: upTo(1),
     goal: ({ model }) => model.isStuck,
@@ -62,13 +63,13 @@ const TASKS = {
   },
   "rule 2": { design: upTo(2), goal: isChosen },
   "vote again": { design: upTo(2), goal: hasTwoValues },
-  "rule 3": { design: upTo(3), goal: repairHolds, repair: 3, attack: "vote again" },
+  "rule 3": { design: upTo(3), goal: repairHolds, repair: 3 },
   "ask first": {
     design: upTo(3),
     goal: hasTwoValues,
     moral: ({ narration }) => find(narration, "reports-nothing").length === 2,
   },
-  "rule 4": { design: upTo(5), goal: repairHolds, repair: 4, attack: "ask first" },
+  "rule 4": { design: upTo(5), goal: repairHolds, repair: 4 },
   "erased vote": {
     design: { ...upTo(7), hasErasableVotes: true },
     goal: hasTwoValues,
@@ -79,9 +80,9 @@ const TASKS = {
     goal: hasTwoValues,
     moral: ({ model }) => new Set(model.lastReports.map((vote) => vote.value)).size === 2,
   },
-  "rule 6": { design: upTo(6), goal: repairHolds, repair: 6, attack: "promises" },
+  "rule 6": { design: upTo(6), goal: repairHolds, repair: 6 },
   "a restart": { design: upTo(6), goal: hasTwoValues, moral: ({ buttons }) => has(buttons, "move-restart") },
-  "rule 7": { design: upTo(7), goal: repairHolds, repair: 7, attack: "a restart" },
+  "rule 7": { design: upTo(7), goal: repairHolds, repair: 7 },
   Paxos: { design: upTo(7), goal: holds },
   "the deadlock in Paxos": { design: upTo(7), goal: isChosen },
   "the duel": { design: upTo(7), goal: isLivelock },
@@ -119,6 +120,23 @@ const CLAIMS = {
     find(game.narration, "log-confirmed").every(({ value }) => finalLogs(game).every((log) => log.includes(value))),
 };
 
+/** The sentences of a task's line that ask for something, and so can't be false. */
+const INSTRUCTION = /^(Get|Leave|Let|Pick|Then pick|Repeat|Try|Turn|To deliver)\b|\?$/i;
+
+const attemptsIn = (/** @type {Game} */ game) => movesOf(game).filter(({ kind }) => kind === "ask").length;
+const isAlwaysTrue = () => true;
+
+/** @type {Record<string, (game: any) => boolean>} What every other sentence claims. `model` is a state on display. */
+const STATEMENTS = {
+  "In the picture, time runs downwards.": isAlwaysTrue,
+  "Two answers are impossible now.": (game) => !hasTwoValues(game),
+  "green is chosen.": ({ model }) => model.chosen.has("green"),
+  "It takes at least three attempts.": (game) => !game.isSolved || attemptsIn(game) >= 3,
+  "All links work now, and any one node can crash for good.": ({ picture }) => !has(picture, "about-broken-link"),
+  "Textbooks call asking Prepare, and proposing Accept.": isAlwaysTrue,
+  "You get up to three ballots, and one crash or one restart of n2.": (game) => attemptsIn(game) <= 3,
+};
+
 /** @type {Record<string, Move["kind"]>} */
 const MOVE_KINDS = {
   "move-suggest-to": "propose",
@@ -150,26 +168,26 @@ function learnsNext(game, /** @type {string[]} */ values) {
 }
 
 /**
- * Whether `game` repeats an attack that broke the old design. It may leave the attack once the repaired design has
- * refused a request that the old one granted, or where it doesn't offer the attack's next move.
+ * Whether `game` needed a rule: the same moves go differently without it, and from then on they reach a point at which
+ * the clients have two values, or get them once the proposals that are on their way arrive.
  * @param {Game} game
- * @param {Game[]} oldGames Every game on the old design.
- * @param {Game[]} newGames Every game on the repaired design.
+ * @param {Design} design
+ * @param {number} rule
  */
-function repeatsAttack(game, oldGames, newGames) {
-  // The designs name their moves differently, but a proposer always first starts an attempt and then delivers it.
-  const step = ({ kind, from }) => `${{ ask: "propose", news: "deliver" }[kind] ?? kind} ${from}`;
-  const sharedSteps = (/** @type {Game} */ attack, /** @type {Game} */ other) => {
-    const steps = movesOf(other).map(step);
-    return [...movesOf(attack).map(step), "the end"].findIndex((it, index) => it !== steps[index]);
-  };
+function needsRule(game, design, rule) {
+  const moves = movesOf(game);
+  const oldDesign = upTo(rule - 1);
+  const prefixes = moves.map((_, index) => moves.slice(0, index + 1));
 
-  const isRepeated = (/** @type {Game} */ attack) => {
-    const length = sharedSteps(attack, game);
-    const refusals = ({ buttons }) => buttons.slice(0, length).filter((button) => button.isRefused).length;
-    return refusals(game) > refusals(attack) || newGames.every((other) => sharedSteps(attack, other) <= length);
-  };
-  return oldGames.some((attack) => attack.isSolved && isRepeated(attack));
+  const outcome = ({ nodes }) => [...nodes.values()].map((it) => [it.vote?.value, it.proposal?.value, it.learned]);
+  const differs = (prefix) => `${outcome(new Model(design, prefix))}` !== `${outcome(new Model(oldDesign, prefix))}`;
+  const firstDifference = prefixes.findIndex(differs);
+  if (firstDifference < 0) return false;
+
+  const [left, right] = ["n1", "n3"].map((from) => ({ kind: "deliver", from, to: "n2" }));
+  const endings = (prefix) => [prefix.concat(left, right), prefix.concat(right, left)];
+  const runs = prefixes.slice(firstDifference).flatMap(endings);
+  return runs.some((run) => new Model(oldDesign, run).hasTwoValues);
 }
 
 /**
@@ -224,46 +242,74 @@ function readGames(file, tableFile) {
     return cache.get(id);
   };
 
+  const pictureAt = (state) => sentencesAt(parts[parts[state][0]][2]);
+
   function* gamesFrom(state, buttons, narration) {
     const [appearance, , ...transitions] = parts[state];
-    const [, , description, verdict, isSolved] = parts[appearance];
+    const [, , , verdict, isSolved] = parts[appearance];
     if (transitions.length === 0) {
-      yield { buttons, narration, picture: sentencesAt(description), verdict: sentencesAt(verdict), isSolved };
+      yield { buttons, narration, picture: pictureAt(state), verdict: sentencesAt(verdict), isSolved };
     } else {
       assert.deepEqual([textAt(verdict), isSolved], ["", false], "a verdict comes before the last move");
     }
 
     for (let offset = 0; offset < transitions.length; offset += 2) {
       const [label, story] = parts[transitions[offset]];
-      const isRefused = has(sentencesAt(story), "refuses-promised");
-      const button = { ...sentencesAt(label, /^(move|log)-/)[0], isRefused };
+      const button = { ...sentencesAt(label, /^(move|log)-/)[0], picture: pictureAt(transitions[offset + 1]) };
       yield* gamesFrom(transitions[offset + 1], [...buttons, button], [...narration, ...sentencesAt(story)]);
     }
   }
 
-  const runs = scenes.flatMap((scene) => scene.screens).flatMap((screen) => (screen.hint ? screen.runs : []));
-  return runs.map(({ start }) => [...gamesFrom(start, [], [])]);
+  const tasks = scenes.flatMap((scene) => scene.screens).filter((screen) => screen.hint);
+  return tasks.flatMap(({ text, runs }) => {
+    const line = text.replace(/<.*?>/g, "");
+    return runs.map(({ start, given }) => [...gamesFrom(start, [], [])].map((game) => ({ ...game, line, given })));
+  });
 }
 
 /**
  * Returns what is wrong with the end of a game.
  * @param {Game} game
  * @param {Task} task
- * @param {boolean} neededRepair
  */
-function faultsOf(game, { design, goal, repair, moral }, neededRepair) {
+function faultsOf(game, { design, goal, repair, moral }) {
   const model = design && new Model(design, movesOf(game));
-  const facts = { ...game, model, neededRepair };
+  const facts = { ...game, model, neededRepair: Boolean(repair) && needsRule(game, design, repair) };
 
   const faults = game.verdict.filter((it) => !CLAIMS[it.key](facts, it)).map(({ key }) => `"${key}" is false`);
   if (game.verdict.length === 0) faults.push("there is no verdict");
   if (game.isSolved !== goal(facts)) faults.push(game.isSolved ? "it gets a tick" : "it gets no tick");
   if (game.isSolved && repair && !has(game.verdict, `held-by-${repair}`)) faults.push("the repair isn't credited");
   if (game.isSolved && moral && !moral(facts)) faults.push("the next screen describes another run");
-
-  const shownAsChosen = find(game.picture, "about-chosen").map(({ value }) => value);
-  if (model && shownAsChosen.join() !== [...model.chosen].sort().join()) faults.push("the picture shows other values");
   return faults;
+}
+
+/**
+ * Returns what is wrong with the picture or the task's line at any point of a game.
+ * @param {Game} game
+ * @param {Task} task
+ * @param {string[]} statements The sentences of the line that aren't instructions.
+ */
+function faultsDuring(game, { design }, statements) {
+  const faults = [];
+  const model = design && new Model(design, []);
+
+  for (const [index, move] of movesOf(game).entries()) {
+    const falseStatements = statements.filter((it) => index >= game.given && !STATEMENTS[it]?.({ ...game, model }));
+    faults.push(...falseStatements.map((it) => `"${it}" is false, or missing from STATEMENTS`));
+    if (!model) continue;
+
+    model.play(move);
+    const shownAsChosen = find(game.buttons[index].picture, "about-chosen").map(({ value }) => value);
+    if (shownAsChosen.join() !== [...model.chosen].sort().join()) faults.push("the picture shows other values");
+  }
+  return faults;
+}
+
+/** Returns the sentences of a task's line, after its heading, that aren't instructions. */
+function statementsIn(/** @type {string} */ line) {
+  const sentences = line.replace(/^(Your turn|Do your worst|The same deadlock): /, "").split(/(?<=[.?]) /);
+  return sentences.filter((it) => !INSTRUCTION.test(it));
 }
 
 for (const [file, tableFile] of Object.entries({ "invent.html": "en.txt", "invent.zh.html": "zh.txt" })) {
@@ -278,12 +324,14 @@ for (const [file, tableFile] of Object.entries({ "invent.html": "en.txt", "inven
   });
 
   for (const [name, task] of Object.entries(TASKS)) {
-    test(`in ${file}, the verdict of "${name}" is true after every order of moves`, () => {
+    test(`in ${file}, the texts of "${name}" are true in every order of moves`, () => {
+      // The Chinese lines are translations of the English ones.
+      const statements = tableFile === "en.txt" ? statementsIn(gamesOf(name)[0].line) : [];
+
       // One example of each fault is enough, and there may be thousands.
       const examples = {};
       for (const game of gamesOf(name)) {
-        const neededRepair = Boolean(task.attack) && repeatsAttack(game, gamesOf(task.attack), gamesOf(name));
-        for (const fault of faultsOf(game, task, neededRepair)) {
+        for (const fault of [...faultsOf(game, task), ...faultsDuring(game, task, statements)]) {
           examples[fault] ??= game.buttons.map(({ text }) => text).join("; ");
         }
       }

@@ -451,6 +451,72 @@ for (const file of ["invent.html", "invent.zh.html"]) {
       assert.deepEqual(await page.value(SCREEN), places[5], "Next leads to the last screen of a finished scene");
     }));
 
+  /** Presses the right arrow key until the next scene opens, and returns the last screen before that. */
+  const finishScene = (/** @type {Awaited<ReturnType<typeof open>>} */ page) =>
+    page.value(`(() => {
+      let screen;
+      for (let hash = location.hash, press = 0; hash === location.hash && press < 99; press += 1) {
+        screen = ${SCREEN};
+        ${RIGHT};
+      }
+      return screen;
+    })()`);
+  const BACK = `document.querySelector("[data-key='back']").click()`;
+
+  test(`passing through the scenes of ${file} doesn't change where it resumes`, () =>
+    read(`${file}#2-copies`, PHONE, async (page) => {
+      await finishScene(page);
+      await visit(page, "");
+      assert.deepEqual(await page.value(RESUME), [`${labels.resume} ${scenes[3].title}`], "the next scene is due");
+
+      await page.value(`${clickScene(5)}; ${FORWARD_THREE_TIMES}`);
+      const before = await page.value(SCREEN);
+      for (const detour of [
+        [clickScene(0), FORWARD_THREE_TIMES],
+        [clickScene(2), RIGHT],
+        [clickScene(3), BACK, BACK, RIGHT],
+        [clickScene(9), BACK, BACK],
+        [BACK, BACK, BACK, RIGHT],
+      ]) {
+        await page.value(detour.join(";"));
+        await visit(page, "");
+        await page.click(`${labels.resume} ${before[0]}`);
+        assert.deepEqual(await page.value(SCREEN), before, detour.join("\n"));
+      }
+    }));
+
+  test(`going back into an unread scene of ${file} doesn't skip it`, () =>
+    read(`${file}#4-vote-again`, PHONE, async (page) => {
+      const firstScreen = await page.value(SCREEN);
+      await page.value([clickScene(3), clickScene(5), BACK, clickScene(3)].join(";"));
+      await finishScene(page);
+      assert.deepEqual(await page.value(SCREEN), firstScreen);
+    }));
+
+  test(`an older tab of ${file} keeps what a newer one has solved`, () =>
+    read(`${file}#3-a-majority`, PHONE, async (older) => {
+      const newer = await open(browser, await older.value("location.href"), { ...PHONE, beside: older });
+      await newer.until(`document.readyState === "complete" && location.protocol === "file:"`);
+      const solved = { 3: await finishScene(newer), 4: await finishScene(newer) };
+      await newer.value(FORWARD_THREE_TIMES);
+      const latest = await newer.value(SCREEN);
+
+      // The browser passes the changes on to the other tab in order, but not immediately.
+      await newer.value(`localStorage.setItem("last change", "made")`);
+      await older.until(`localStorage.getItem("last change")`);
+      await older.value(`${RIGHT}; ${clickScene(4)}`);
+      assert.deepEqual(await older.value(SCREEN), solved[4], "the older tab shows the progress");
+
+      await older.value(`${clickScene(3)}; ${RIGHT}`);
+      await older.leave("location.reload()");
+      await older.value(RIGHT);
+      await visit(older, "");
+      for (const [index, screen] of Object.entries({ ...solved, 5: latest })) {
+        await older.value(clickScene(Number(index)));
+        assert.deepEqual(await older.value(SCREEN), screen);
+      }
+    }));
+
   test(`starting ${file} again erases everything, and starting a scene again only that scene`, () =>
     read(file, PHONE, async (page) => {
       const readToEnd = () => page.value(`(${walk})(() => ${BUTTONS}, 300)`);
@@ -488,6 +554,18 @@ test("a place that the last release saved still opens, also after a move in anot
     await page.leave("location.reload()");
     await page.value(`document.querySelector("a[href='#5-ask-first']").click()`);
     assert.match(await page.value(PICTURE), /n1 has voted for blue. n2 has not voted. n3 has voted for green/);
+  }));
+
+test("each edition keeps its place while the reader plays the other", () =>
+  read("invent.html#3-a-majority", {}, async (page) => {
+    await page.value(RIGHT);
+    const before = await page.value(SCREEN);
+
+    await page.leave(`location.href = "invent.zh.html#3-a-majority"`);
+    await page.value(`(${walk})(() => [], 30)`);
+    await page.leave(`sessionStorage.clear(); location.href = "invent.html"`);
+    await page.click("Resume: 3. A majority");
+    assert.deepEqual(await page.value(SCREEN), before);
   }));
 
 test("the text about the overwritten vote stands beside the reader's own run", () =>

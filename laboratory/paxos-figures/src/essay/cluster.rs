@@ -292,6 +292,12 @@ impl Cluster {
         self.node_mut(id).proposal = Some(Proposal { vote, reached: NodeSet::only(id), voters });
 
         events.push(Event::Proposed { node: id, vote, reports });
+
+        // Without rule 5, a proposer can adopt a vote from its own ballot, and so cast the second vote in that ballot.
+        if has_voted && peer_report == Some(vote) {
+            self.chosen.push(vote);
+            events.push(Event::Chosen(value));
+        }
         self.count_votes(id, events);
     }
 

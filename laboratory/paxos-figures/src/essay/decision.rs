@@ -195,11 +195,10 @@ impl DecisionGame {
     /// Returns the rule that blocked an attack in `event`, if there was one.
     fn responsible_rule(&self, event: Event) -> Option<Rule> {
         let has_voted = |id| self.cluster.node(id).vote.is_some();
-        let are_both_in_flight = PROPOSERS.into_iter().all(|id| self.cluster.node(id).proposal.is_some());
 
         let rule = match event {
-            // Without rule 1, each proposer would already have given its own value to its client.
-            Event::Proposed { .. } if are_both_in_flight && !self.cluster.design.has_prepare_phase() => Rule::Majority,
+            // Both proposers vote for their own values, so without rule 1 they would give them to their clients.
+            Event::Proposed { .. } if !self.cluster.design.has_prepare_phase() => Rule::Majority,
             // This refusal prevents nothing, because the node would otherwise have reported its vote.
             Event::PrepareDelivered { to, reply: Err(_), .. } if has_voted(to) && !self.n2_relies_on_disk => {
                 return None;
