@@ -71,7 +71,7 @@ fn test_in_browser(root: &Path, play_dir: &Path, bundled_page: Option<&Path>) ->
 }
 
 /// The tests that don't need the book.
-const TEST_FILES: [&str; 6] = ["page", "state", "narration", "goals", "essay", "essay-verdicts"];
+const TEST_FILES: [&str; 7] = ["page", "state", "controls", "narration", "goals", "essay", "essay-verdicts"];
 
 /// The directories whose scripts ESLint and Prettier check.
 const SCRIPT_DIRS: [&str; 4] =

@@ -1,16 +1,21 @@
 // Encodes a run in the URL fragment. `#12:` followed by a script shows that script after 12 commands.
 //
 // Some mail programs truncate long links. To detect this, the encoded script starts with a comment that gives its
-// number of lines. Anything else that reads the script ignores the comment.
+// number of lines. A second comment holds the rest of the student's work, if there is any.
+
+import { changedFields } from "./state.js";
+
+/** @import { State } from "./state.js" */
 
 /**
  * @typedef {object} LinkedRun
  * @property {string} script
  * @property {number} at The number of commands to apply.
+ * @property {Partial<State>} state
  * @property {string | null} damage A warning for the student if the link is incomplete.
  */
 
-const LINE_COUNT_COMMENT = /^# (\d+) lines\n/;
+const LEADING_COMMENTS = /^# (\d+) lines\n(?:# state (\{[^\n]*\})\n)?/;
 const ENCODED_NEWLINE = "%0A";
 const ADVICE =
   "Some mail programs truncate long links. Ask the sender to use “Copy script” and send you the run as a file.";
@@ -21,9 +26,11 @@ export const POSSIBLY_TRUNCATED = `This link seems to be cut short, so the end o
 /**
  * @param {string} script
  * @param {number} position
+ * @param {Partial<State>} [state]
  */
-export function formatHash(script, position) {
-  const countedScript = `# ${countLines(script)} lines\n${script}`;
+export function formatHash(script, position, state = {}) {
+  const json = JSON.stringify(changedFields(state));
+  const countedScript = `# ${countLines(script)} lines\n${json === "{}" ? "" : `# state ${json}\n`}${script}`;
   return `#${position}:${encodeURIComponent(countedScript)}`;
 }
 
@@ -36,23 +43,33 @@ export function parseHash(hash) {
   if (hash === "") return null;
 
   const match = /^#(\d+):(.*)$/s.exec(hash);
-  if (!match) return { script: "", at: 0, damage: POSSIBLY_TRUNCATED };
+  if (!match) return { script: "", at: 0, state: {}, damage: POSSIBLY_TRUNCATED };
 
   const at = Number(match[1]);
   const text = tryDecode(match[2]);
   const completeLines = decodeCompleteLines(match[2]);
-  const [comment, lineCount] = LINE_COUNT_COMMENT.exec(completeLines) ?? [""];
+  const [comment, lineCount, json] = LEADING_COMMENTS.exec(completeLines) ?? [""];
+  const state = parseState(json);
   const hasLineCount = lineCount !== undefined;
 
   // Drop a partial last line, which could be a different command: `cut n1 n2` might have become `cut n1`.
   const completeScript = completeLines.slice(comment.length);
   if (text === null || (hasLineCount && countLines(completeScript) < Number(lineCount))) {
-    return { script: completeScript, at, damage: TRUNCATED };
+    return { script: completeScript, at, state, damage: TRUNCATED };
   }
 
   // Older links have no line count, but their scripts always end with a newline.
   const isIntact = hasLineCount || text.endsWith("\n");
-  return { script: text.slice(comment.length), at, damage: isIntact ? null : POSSIBLY_TRUNCATED };
+  return { script: text.slice(comment.length), at, state, damage: isIntact ? null : POSSIBLY_TRUNCATED };
+}
+
+/** A run is still worth opening if its state is unreadable. */
+function parseState(json = "{}") {
+  try {
+    return changedFields(JSON.parse(json));
+  } catch {
+    return {};
+  }
 }
 
 /** @param {string} text */

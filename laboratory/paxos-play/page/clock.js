@@ -47,7 +47,8 @@ export class Clock {
   isPointerDown = false;
 
   realMsSinceUpdate = 0;
-  lastPosition = 0;
+  /** @type {number | null} `null` until a run that has just opened is shown. */
+  lastPosition = null;
   frameRequest = 0;
 
   /**
@@ -71,7 +72,9 @@ export class Clock {
     }
 
     byId("settings").addEventListener("input", () => {
-      run.pendingTiming = this.timing;
+      if (!run.isAtEnd) return void run.take({ timing: this.timing });
+
+      run.timingChange = { timing: this.timing, position: Infinity };
       this.nextDue = 0;
       page.redraw();
       run.saveSoon();
@@ -85,11 +88,10 @@ export class Clock {
     return { timeout: Number(inputById("timeout").value), delay: Number(inputById("delay").value) };
   }
 
-  /** Prepares for another run. */
-  reset() {
-    this.halt();
-    this.now = 0;
-    this.lastPosition = -1;
+  /** @param {number} time The time at which another run opens. */
+  reset(time) {
+    this.now = time;
+    this.lastPosition = null;
   }
 
   /**
@@ -231,12 +233,12 @@ export class Clock {
 
     // Pausing between two commands must not rewind the time to the first of them.
     const commandTime = time?.now ?? 0;
-    const keepsTime = this.isRunning || at === this.lastPosition;
+    const keepsTime = this.isRunning || at === (this.lastPosition ?? at);
     this.now = keepsTime ? Math.max(commandTime, this.now) : commandTime;
     this.lastPosition = at;
 
     const { run } = this;
-    if (time && run.pendingTiming && isSameTiming(run.pendingTiming, time.timing)) run.pendingTiming = null;
+    if (time && run.pendingTiming && isSameTiming(run.pendingTiming, time.timing)) run.timingChange = null;
     const timing = run.pendingTiming ?? time?.timing;
     setSlider(inputById("timeout"), timing?.timeout);
     setSlider(inputById("delay"), timing?.delay);

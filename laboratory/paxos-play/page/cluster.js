@@ -47,10 +47,9 @@ export class Cluster {
    * @param {Answer} answer
    * @param {object} options
    * @param {string[]} options.quorum The nodes to highlight.
-   * @param {boolean} options.isAsking Whether a lesson awaits a prediction, which the suggested step would give away.
    * @param {boolean} options.revealsChosen Whether the student may see which values are chosen.
    */
-  show({ view, at, guide }, { quorum, isAsking, revealsChosen }) {
+  show({ view, at, guide }, { quorum, revealsChosen }) {
     const { context } = this;
     const oldSelection = context.selected;
     const hadFocus = ["ring", "selected"].some((id) => byId(id).contains(document.activeElement));
@@ -59,10 +58,10 @@ export class Cluster {
     if (isSelectionGone) context.selected = null;
     // Without a table, the node's panel is the only place that shows its state.
     if (view.table === null) context.selected = view.nodes[0].name;
-    context.suggestedCommand = isAsking ? null : (guide.next?.command ?? null);
+    context.suggestedCommand = guide.next?.command ?? null;
 
     document.body.dataset.nodes = String(view.nodes.length);
-    renderSlots(view, revealsChosen && !isAsking);
+    renderSlots(view, revealsChosen);
     renderClient(view, context);
     setChildren(byId("selected"), selectionPanel(view, context));
     setChildren(byId("network"), networkPanel(view, context));

@@ -13,7 +13,7 @@ import { cutLinks, describeNode, holdKey, isNodeUp, linkOf } from "./view.js";
  * @property {(command: string) => void} execute
  * @property {(reason: string) => void} reject Tells the student why a command is impossible.
  * @property {(key: string) => void} toggleHold Holds or releases a message.
- * @property {Set<string>} heldMessages
+ * @property {(message: Envelope) => boolean} isHeld
  * @property {string | null} suggestedCommand
  * @property {string | null} selected The selected node, or the link of the selected pile of messages.
  * @property {(target: string | null, event?: Event) => void} select
@@ -73,7 +73,8 @@ export function networkPanel(view, context) {
     el("h2", {}, `Messages in flight: ${view.messages.length || "none"}`),
     messageList(toRunningNodes, context),
     toCrashedNodes.length > 0 && collapsible("waiting", crashedSummary, messageList(toCrashedNodes, context)),
-    collapsible("links", `Links between nodes: ${linkStatus}`, linkButtons(view.links, context)),
+    context.isOffered("cut") &&
+      collapsible("links", `Links between nodes: ${linkStatus}`, linkButtons(view.links, context)),
   );
 }
 
@@ -266,7 +267,7 @@ function messageItem(message, context) {
   const { from, to, text, says: meaning, phase, name, why_not } = message;
   const label = `${text} from ${from} to ${to}`;
   const key = holdKey(message);
-  const isHeld = context.heldMessages.has(key);
+  const isHeld = context.isHeld(message);
 
   const deliver = { command: `deliver ${name}`, why_not };
   const drop = { command: `drop ${name}`, why_not: null };

@@ -4,7 +4,7 @@
 import { attempt } from "./controls.js";
 import { classNames, el, pluralise, svgEl } from "./dom.js";
 import { pictureFontSize, placeEnvelopes, positionStyle } from "./layout.js";
-import { actsOn, holdKey, isNodeUp, linkOf } from "./view.js";
+import { actsOn, isNodeUp, linkOf } from "./view.js";
 
 /** @import { ControlContext } from "./controls.js" */
 /** @import { Layout, Point } from "./layout.js" */
@@ -50,7 +50,7 @@ export function groupIntoPiles(view, context) {
   return [...links].map((link) => {
     const messages = view.messages.filter((message) => linkOf(message) === link);
     const suggested = messages.find((message) => actsOn(context.suggestedCommand, message));
-    const firstUnheld = messages.find((message) => !context.heldMessages.has(holdKey(message)));
+    const firstUnheld = messages.find((message) => !context.isHeld(message));
     return { link, top: suggested ?? firstUnheld ?? messages[0], count: messages.length };
   });
 }
@@ -92,14 +92,15 @@ export function fitPiles(piles, layout) {
  */
 export function pileButton({ link, top, count }, position, context) {
   const isSelected = context.selected === link;
-  const isHeld = context.heldMessages.has(holdKey(top));
+  const isHeld = context.isHeld(top);
 
   /** @param {Event} event */
   const click = (event) => {
-    if (isSelected) {
-      attempt({ command: `deliver ${top.name}`, why_not: top.why_not }, context);
+    const command = `deliver ${top.name}`;
+    if (isSelected && context.isOffered(command)) {
+      attempt({ command, why_not: top.why_not }, context);
     } else {
-      context.select(link, event);
+      context.select(isSelected ? null : link, event);
     }
   };
 

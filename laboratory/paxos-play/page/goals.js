@@ -1,9 +1,9 @@
-// Defines what a task's goal is, and measures a run's progress towards it.
+// Defines what a task's goal is, measures a run's progress towards it, and advises a student who is stuck.
 //
 // A goal is an ordered list of conditions on the run's events. The page shows the same list as a checklist, so the
 // student can see everything that is checked.
 
-/** @import { RunEvent, View } from "./types.js" */
+/** @import { Answer, RunEvent, View } from "./types.js" */
 
 /**
  * @typedef {object} Goal
@@ -11,6 +11,7 @@
  * @property {(event: RunEvent, past: RunEvent[]) => string | false} [lostBy] If `event` puts the goal out of reach
  *   whatever the student does next, says why. `past` ends with `event`.
  * @property {number} [maxSteps]
+ * @property {string[]} [moves] The commands that can end a standstill, best first. The lesson must offer them.
  */
 
 /**
@@ -20,9 +21,11 @@
  *   that met the previous condition, and `past` with the run's first event. Both end with `event`.
  * @property {(event: RunEvent) => boolean} [isUndoneBy] The student must then meet this condition and the later ones
  *   again.
- * @property {(view: View) => string | false} [advise] Helps a student who is working on this condition. It may name
- *   only the controls in the lesson's `needs`.
+ * @property {(view: View) => Obstacle | false} [obstacle] Finds what keeps this condition from being met.
+ * @property {string[]} [moves] Replaces the goal's `moves` while the student is working on this condition.
  */
+
+/** @typedef {{ why: string, moves: string[] }} Obstacle `moves` are the commands that help, best first. */
 
 /**
  * @typedef {object} Progress
@@ -60,4 +63,56 @@ export function measureProgress({ conditions, lostBy, maxSteps = Infinity }, eve
   }
 
   return { metCount: metAt.length, loss: position >= maxSteps ? `All ${maxSteps} steps are used up.` : null };
+}
+
+/**
+ * Advises a student who hasn't reached or lost the goal. Returns an empty string if they can simply carry on.
+ * @param {Goal} goal
+ * @param {number} metCount
+ * @param {Answer} answer
+ */
+export function advise(goal, metCount, answer) {
+  const stepsLeft = goal.maxSteps ? `Steps left: ${goal.maxSteps - answer.at}.` : "";
+  const obstacle = findObstacle(goal, metCount, answer);
+  if (!obstacle) return stepsLeft;
+
+  const move = obstacle.moves.map((command) => possibleMove(command, answer.view)).find(Boolean);
+  return `${obstacle.why} ${move ? `You can ${move}.` : "Go back and take a different step."} ${stepsLeft}`.trim();
+}
+
+/**
+ * @param {Goal} goal
+ * @param {number} metCount
+ * @param {Answer} answer
+ * @returns {Obstacle | false}
+ */
+function findObstacle(goal, metCount, { view, guide }) {
+  const downNodes = view.nodes.filter((node) => !node.up);
+  if (2 * downNodes.length >= view.nodes.length) {
+    // Restart n1 last, because some goals need it to stay down.
+    const moves = downNodes.map(({ name }) => `restart ${name}`).reverse();
+    return { why: `With ${downNodes.length} of ${view.nodes.length} nodes down, no majority is left.`, moves };
+  }
+
+  const { obstacle, moves = goal.moves ?? [] } = goal.conditions[metCount];
+  return obstacle?.(view) || (guide.next === null && { why: "Nothing more will happen on its own.", moves });
+}
+
+/**
+ * Describes a command, or the restart that has to come first. Returns `false` if the node would refuse or ignore it.
+ * @param {string} command
+ * @param {View} view
+ */
+function possibleMove(command, { nodes, client }) {
+  const [verb, name, request, value] = command.split(" ");
+  const node = nodes.find((candidate) => candidate.name === name);
+  if (!node?.up) return `restart ${name}`;
+
+  const isProposing = node.actions.some((action) => action.command === `fire ${name} Retry`);
+  if (verb === "fire") return isProposing && `fire ${name}'s Retry timer`;
+  if (verb !== "request") return verb === "crash" && command;
+  if (request === "campaign") return `ask ${name} to lead`;
+
+  const isReady = client ? node.leads !== null && !node.is_taking_over : !isProposing && node.learned.length === 0;
+  return isReady && `ask ${name} to propose ${value}`;
 }

@@ -4,19 +4,6 @@ import { byId, el, pluralise, setChildren, setText } from "./dom.js";
 
 /** @import { Answer, Question } from "./types.js" */
 
-/** The words with which the program's hint suggests each control. */
-const SUGGESTIONS = [
-  { control: "clock", words: /run the clock/ },
-  { control: "propose", words: /a request/ },
-  // No lesson offers this experiment, which would compete with the lesson's own goal.
-  { control: "experiment", words: /Try to get|ask it to propose/ },
-  { control: "campaign", words: /ask a voter to lead/ },
-  { control: "restart", words: /restart /i },
-  { control: "heal", words: /heal the link/ },
-  { control: "Retry", words: /Retry timer/ },
-  { control: "Heartbeat", words: /Heartbeat timer/ },
-];
-
 const MAX_VISIBLE_REASONS = 4;
 const MAX_VISIBLE_EFFECTS = 4;
 
@@ -43,13 +30,14 @@ export function clearQuestion() {
 /**
  * Asks whether a value is chosen. The student gets only one guess, because the page then reveals the votes.
  * @param {Question} question
- * @param {boolean | null} wasCorrect The result of the guess, or `null` before it.
- * @param {(isCorrect: boolean) => void} onGuess
+ * @param {string} guess The student's answer, or an empty string before it.
+ * @param {(guess: string) => void} onGuess
  */
-export function askWhetherChosen({ text, is_so: isChosen, why }, wasCorrect, onGuess) {
-  const hasGuessed = wasCorrect !== null;
+export function askWhetherChosen({ text, is_so: isChosen, why }, guess, onGuess) {
+  const hasGuessed = guess !== "";
   const correctOption = isChosen ? "Yes" : "No";
-  askQuestion(text, hasGuessed ? [] : ["Yes", "No"], (option) => onGuess(option === correctOption));
+  const wasCorrect = guess === correctOption;
+  askQuestion(text, hasGuessed ? [] : ["Yes", "No"], onGuess);
 
   const verdict = byId("verdict");
   verdict.dataset.result = wasCorrect ? "right" : "wrong";
@@ -73,25 +61,6 @@ export function renderExplanation(answer) {
   renderComments(answer);
   renderEffects(answer);
   renderReasons(view.reasons);
-}
-
-/**
- * When nothing more will happen on its own, the program's hint suggests controls such as the clock. Call this to leave
- * out the suggestions that need a control which the lesson hides.
- * @param {Answer} answer
- * @param {string[]} shownControls
- */
-export function replaceIdleHint({ guide, problem, view, at }, shownControls) {
-  const explainsViolation = view.invariants.some((light) => light.broken_by === at);
-  if (guide.next !== null || problem !== null || explainsViolation) return;
-
-  const hiddenSuggestions = SUGGESTIONS.filter(({ control }) => !shownControls.includes(control));
-  const sentences = guide.hint.split(". ");
-  const kept = sentences.filter((sentence) => !hiddenSuggestions.some(({ words }) => words.test(sentence)));
-  if (kept.length === sentences.length) return;
-
-  if (shownControls.includes("propose")) kept.push("Click a node to see what it can do");
-  setText("hint", kept.map((sentence) => (sentence.endsWith(".") ? sentence : `${sentence}.`)).join(" "));
 }
 
 /**

@@ -1,24 +1,12 @@
 // Writes to the browser's history, so that a reload and the Back and Forward buttons restore what the student saw.
 
-/** @import { Progress } from "./progress.js" */
-
-/**
- * What a history entry stores besides its URL. A link shares only the URL, and entries from older versions of the page
- * lack some of these fields.
- * @typedef {object} EntryState
- * @property {string | null} [lesson] The title of the lesson that the run belongs to.
- * @property {Progress} [progress] The student's answers in that lesson.
- * @property {string[]} [held] The `holdKey` of each message that the student is holding back.
- * @property {boolean} [isRunning] Whether the clock is running.
- */
-
 const RETRY_DELAY_MS = 1000;
 
 export class HistoryWriter {
   /** @type {number | undefined} Set while a save is scheduled. */
   timer;
 
-  /** @param {() => { hash: string, state: EntryState } | null} describe Returns `null` to leave the history alone. */
+  /** @param {() => string | null} describe Returns the URL fragment, or `null` to leave the history alone. */
   constructor(describe) {
     this.describe = describe;
 
@@ -33,11 +21,11 @@ export class HistoryWriter {
     clearTimeout(this.timer);
     this.timer = undefined;
 
-    const entry = this.describe();
-    if (!entry) return;
+    const hash = this.describe();
+    if (!hash) return;
 
     try {
-      history.replaceState(entry.state, "", entry.hash);
+      history.replaceState(null, "", hash);
     } catch {
       // Some browsers allow only 100 changes within a few seconds.
       this.saveWithin(RETRY_DELAY_MS);
@@ -58,14 +46,9 @@ export class HistoryWriter {
 
     this.save();
     try {
-      history.pushState(history.state, "", location.href);
+      history.pushState(null, "", location.href);
     } catch {
       // If the browser rejects the entry, its Back button returns to an earlier run instead.
     }
   }
-}
-
-/** @returns {EntryState} The state of the entry that the browser is at. */
-export function currentEntryState() {
-  return history.state ?? {};
 }

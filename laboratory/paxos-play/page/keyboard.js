@@ -24,7 +24,7 @@ export function setUpKeyboard(dialog) {
     if (event.target instanceof HTMLElement && event.target.closest(ARROW_KEY_USERS)) return;
 
     const buttonId = SHORTCUTS.get(event.shiftKey ? `Shift+${event.key}` : event.key);
-    if (!buttonId) return;
+    if (!buttonId || byId(buttonId).hidden) return;
 
     event.preventDefault();
     byId(buttonId).click();

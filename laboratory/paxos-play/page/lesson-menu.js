@@ -118,8 +118,5 @@ function storedName(lesson) {
  */
 function topicOf(lesson) {
   if (lesson.topic) return lesson.topic;
-  if (LESSONS.indexOf(lesson) >= BASIC_LESSONS.length) return "Replicated logs";
-  return lesson.script.startsWith("protocol basic")
-    ? "Single-decree Paxos"
-    : "A first look at Multi-Paxos and Fast Paxos";
+  return LESSONS.indexOf(lesson) < BASIC_LESSONS.length ? "Single-decree Paxos" : "Replicated logs";
 }

@@ -27,7 +27,7 @@ import { PARTITION_LESSON } from "./partition-lesson.js";
  * @property {string} page The chapter of the book that explains the rule.
  * @property {string} [lab] The lab in which the student implements the rule.
  * @property {string} needs What to show besides the picture and the table, separated by spaces: `client` (the panel),
- *   `steps` (the explanations), `finish` (the button), or a word from each command that needs a button.
+ *   `steps` (the explanations), `finish` (the button), or a word from each command that a task allows.
  * @property {string} goal
  * @property {string} hint
  * @property {string} script The lesson starts at the end of this script.
@@ -41,7 +41,6 @@ import { PARTITION_LESSON } from "./partition-lesson.js";
  * @property {[label: string, branch: Branch][]} [extraBranches] Offered at the end, so that a student who made no
  *   mistakes can see them too.
  * @property {string[]} [hiddenNodes] The nodes whose slots are hidden until the student has picked.
- * @property {boolean} [isAboutHeartbeats] Turns off the automatic delivery of heartbeats.
  */
 
 /**

@@ -246,7 +246,6 @@ deliver n2 n3 Heartbeat
 deliver n3 n2 Alive
 `,
   hiddenNodes: ["n2", "n3"],
-  isAboutHeartbeats: true,
   questions: [
     {
       text: "What may you execute when it arrives?",

@@ -10,7 +10,6 @@ import { Cluster } from "./cluster.js";
 import { renderDiagram } from "./diagram.js";
 import { byId, el, inputById, selectById, setChildren, setEnabled, setText, textOf } from "./dom.js";
 import { askWhetherChosen, clearQuestion, renderExplanation } from "./guide.js";
-import { currentEntryState } from "./history.js";
 import { costPanel, invariantsPanel } from "./invariants.js";
 import { keepingFocus, setUpKeyboard } from "./keyboard.js";
 import { openLessonDialog } from "./lesson-menu.js";
@@ -18,18 +17,15 @@ import { LESSONS, lessonForHash } from "./lessons.js";
 import { ignoreDoubleClicks } from "./mouse.js";
 import { openNewRunDialog } from "./new-run.js";
 import { setUpPanelMenu } from "./panels.js";
-import { PRESETS, PRESET_TITLE } from "./presets.js";
-import { NO_PICKS } from "./progress.js";
+import { PRESETS } from "./presets.js";
 import { describeRefusal } from "./refusal.js";
 import { Run } from "./run.js";
 import { openSearchDialog } from "./search.js";
 import { setUpSharing } from "./sharing.js";
 import { Splitter } from "./splitter.js";
 import { Tutor } from "./tutor.js";
-import { isLeader } from "./view.js";
+import { holdKey, isLeader } from "./view.js";
 
-/** @import { LinkedRun } from "./address.js" */
-/** @import { Progress } from "./progress.js" */
 /** @import { OpenOptions } from "./run.js" */
 /** @import { Answer, Catalogue, View } from "./types.js" */
 
@@ -41,20 +37,25 @@ const positionSlider = inputById("position");
 const presetMenu = selectById("clusters");
 
 /** @type {Run} */
-const run = new Run({ onAnswer: render, onProblem: showMessage, isClockRunning: () => clock.isRunning });
+const run = new Run({
+  onAnswer: render,
+  onProblem: showMessage,
+  onOpen: (time) => clock.reset(time),
+  clockState: () => ({ isRunning: clock.isRunning, time: Math.floor(clock.now) }),
+});
 const splitter = new Splitter(executeWithClock);
 
 /** @type {Clock} */
 const clock = new Clock(run, {
   isBusy: () => cluster.context.selected !== null || dialog.open,
-  endTime: () => tutor.endTime(run.lesson, run.answer),
+  endTime: () => tutor.endTime,
   redraw: rerender,
   onCommandsApplied: showRefusal,
   goTo,
 });
 
 /** @type {Tutor} */
-const tutor = new Tutor({ openRun, togglePlayback, showMessage, clock, run });
+const tutor = new Tutor({ openRun, togglePlayback, redraw: rerender, clock, run });
 
 /** @type {Cluster} */
 const cluster = new Cluster(
@@ -62,17 +63,11 @@ const cluster = new Cluster(
     execute,
     reject: (reason) => showMessage(`Not possible now: ${reason}.`),
     isOffered: (command) => tutor.offers(command),
-    heldMessages: run.heldMessages,
-    toggleHold: (key) => void run.toggleHold(key),
+    isHeld: (message) => holdKey(message) in run.holds,
+    toggleHold: (key) => void run.take({ toggledHold: key }),
   },
   () => clock.paint(),
 );
-
-/**
- * The student's last guess at "Is a value chosen now?". It counts only while `shownAnswer` is still on display.
- * @type {{ shownAnswer: Answer | null, isCorrect: boolean }}
- */
-let lastGuess = { shownAnswer: null, isCorrect: false };
 
 /** @type {number | undefined} Set while "Play" is stepping through the run. */
 let playbackTimer;
@@ -95,8 +90,7 @@ setUpPanelMenu(rerender);
 setUpSharing(run, dialog, { openRun, showMessage });
 setUpKeyboard(dialog);
 ignoreDoubleClicks();
-// Two history entries can have the same URL, such as the starts of two lessons, so "hashchange" would miss some moves.
-addEventListener("popstate", followHistory);
+addEventListener("popstate", () => (location.hash === "" ? clock.pause() : openAddress()));
 await openInitialRun();
 
 // ---- Setup ----
@@ -134,27 +128,20 @@ function setUpInputs() {
   presetMenu.addEventListener("change", () => openPreset(presetMenu.value));
   positionSlider.addEventListener("input", () => goTo(Number(positionSlider.value)));
   byId("all").addEventListener("change", rerender);
+  byId("quiet").addEventListener("change", () => run.update({ isQuiet: inputById("quiet").checked }));
 }
 
 // ---- Opening runs ----
 
 /** Opens the lesson or run in the URL, or else the script given on the command line, or else the first preset. */
 async function openInitialRun() {
-  const lesson = linkedLesson();
-  const linkedRun = parseHash(location.hash);
-  const saved = currentEntryState();
-
-  if (lesson) {
-    await tutor.startLesson(lesson, { isLink: true });
-  } else if (linkedRun) {
-    await openLinkedRun(linkedRun);
-    if (saved.isRunning && run.answer) clock.start();
+  if (location.hash !== "") {
+    await openAddress();
   } else if (catalogue.script === "") {
     await openPreset(PRESETS[0].script, { isLink: true });
   } else {
     const isFirstLesson = !isLabMode && catalogue.script === LESSONS[0].script;
-    const title = saved.lesson ?? (isFirstLesson ? LESSONS[0].title : null);
-    await run.open(catalogue.script, { lesson: title, isLink: true });
+    await run.open(catalogue.script, { state: { lesson: isFirstLesson ? 1 : 0 }, isLink: true });
   }
 
   // If a link is too damaged to open, show its error above an empty run.
@@ -165,32 +152,17 @@ async function openInitialRun() {
   }
 }
 
-function followHistory() {
-  const lesson = linkedLesson();
-  const linkedRun = parseHash(location.hash);
+async function openAddress() {
+  const lesson = isLabMode ? undefined : lessonForHash(location.hash);
+  const link = parseHash(location.hash);
 
   if (lesson) {
-    void tutor.startLesson(lesson, { isLink: true });
-  } else if (linkedRun) {
-    void openLinkedRun(linkedRun);
-  } else {
-    clock.pause();
+    await tutor.startLesson(lesson, { isLink: true });
+  } else if (link) {
+    leaveRun();
+    const isOpened = await run.openLink(link);
+    if (isOpened && link.state.isRunning && run.pendingRequests === 0) clock.start();
   }
-}
-
-/**
- * Opens the run in the URL, together with the state that its history entry has stored.
- * @param {LinkedRun} linkedRun
- */
-function openLinkedRun(linkedRun) {
-  const saved = currentEntryState();
-  leaveRun();
-  tutor.prepareControls(saved.lesson);
-  return run.openLink(linkedRun, saved);
-}
-
-function linkedLesson() {
-  return isLabMode ? undefined : lessonForHash(location.hash);
 }
 
 /**
@@ -198,7 +170,7 @@ function linkedLesson() {
  * @param {OpenOptions} [options]
  */
 async function openPreset(script, options) {
-  const isOpened = await openRun(script, { ...options, at: null, lesson: PRESET_TITLE });
+  const isOpened = await openRun(script, { ...options, at: null, state: { isPreset: true } });
   if (isOpened && run.pendingRequests === 0) clock.start();
 }
 
@@ -214,7 +186,6 @@ function openRun(script, options) {
 
 function leaveRun() {
   stopPlayback();
-  clock.reset();
   cluster.select(null);
   scrollTo({ top: 0 });
 }
@@ -226,11 +197,13 @@ function leaveRun() {
  * @param {string} command
  */
 function execute(command) {
-  if (clock.isRunning) {
+  if (tutor.isReplay) {
+    if (tutor.offers(command)) pauseOrStep(stepForward);
+  } else if (clock.isRunning) {
     executeWithClock([command]);
   } else {
     stopPlayback();
-    void appendCommand(command, null, NO_PICKS).then((isApplied) => isApplied && run.isTimed && showRefusal());
+    void run.take({ command: clock.withTimestamp(command) }).then((isTaken) => isTaken && run.isTimed && showRefusal());
   }
 }
 
@@ -239,19 +212,8 @@ function execute(command) {
  * @param {string[]} commands
  */
 function executeWithClock(commands) {
-  run.updateProgress(NO_PICKS);
   cluster.select(null);
   clock.enqueue(commands);
-}
-
-/**
- * @param {string} command
- * @param {number | null} time When the clock has scheduled the command.
- * @param {Partial<Progress>} [progressChanges]
- */
-function appendCommand(command, time, progressChanges) {
-  const deliversHeartbeats = inputById("quiet").checked && !run.isTimed;
-  return run.append(clock.withTimestamp(command, time), deliversHeartbeats, progressChanges);
 }
 
 /** Tells the student if their last command led nowhere, and otherwise removes any message about an earlier one. */
@@ -269,13 +231,13 @@ function goTo(position) {
 function stepForward() {
   if (run.pendingRequests > 0 || !run.answer) return;
 
-  const { at, guide } = run.answer;
-  if (!guide.next) {
+  const { next } = tutor.guide(run.answer);
+  if (!next) {
     stopPlayback();
   } else if (run.isAtEnd) {
-    void appendCommand(guide.next.command, guide.next.at);
+    void run.take({ command: clock.withTimestamp(next.command, next.at) });
   } else {
-    void run.goTo(at + 1);
+    void run.goTo(run.answer.at + 1);
   }
 }
 
@@ -296,7 +258,7 @@ function finishRun() {
   if (run.isTimed) return;
 
   stopPlayback();
-  void run.finish();
+  void (tutor.isReplay ? run.goTo(run.answer?.commands.length ?? 0) : run.finish());
 }
 
 function toggleClock() {
@@ -311,7 +273,7 @@ function toggleClock() {
 
 function togglePlayback() {
   if (run.isTimed) {
-    toggleClock();
+    byId("run").click();
   } else if (playbackTimer === undefined) {
     startPlayback();
   } else {
@@ -356,7 +318,7 @@ function renderPage(answer) {
   const isTimed = clock.isRunning || run.isTimed;
   // A tick that was in progress when the clock paused still returns only a partial answer.
   const isRunning = clock.isRunning || answer.isPartial === true;
-  const isInLesson = run.lesson !== null && run.lesson !== PRESET_TITLE;
+  const isInLesson = tutor.lesson !== undefined;
 
   // The style sheet uses these attributes to decide which panels to show.
   document.body.toggleAttribute("data-timed", isTimed);
@@ -365,17 +327,18 @@ function renderPage(answer) {
 
   renderPresetIntro(answer);
   renderClockButtons(view, isTimed);
+  tutor.updateControls();
   clock.show(answer);
 
   if (isRunning) {
-    const isLessonAsking = tutor.show(run.lesson, answer, null);
+    const isLessonAsking = tutor.show(answer, null);
     if (!isLessonAsking) clearQuestion();
     cluster.showRunning(answer);
   } else {
-    renderStopped(answer);
+    renderStopped({ ...answer, guide: tutor.guide(answer) });
   }
 
-  const canPartition = isTimed && tutor.neededControls === null && view.nodes.length > 1;
+  const canPartition = isTimed && !isInLesson && view.nodes.length > 1;
   splitter.show(canPartition ? view : null, newestLeader(view)?.name);
   clock.paint();
 }
@@ -386,7 +349,7 @@ function rerender() {
 
 /** @param {Answer} answer */
 function renderPresetIntro({ head }) {
-  const preset = run.lesson === PRESET_TITLE ? PRESETS.find(({ script }) => script.startsWith(`${head}\n`)) : undefined;
+  const preset = run.state.isPreset ? PRESETS.find(({ script }) => script.startsWith(`${head}\n`)) : undefined;
 
   byId("intro").hidden = !preset;
   setText("invite", preset?.invitation ?? "");
@@ -399,16 +362,16 @@ function renderPresetIntro({ head }) {
  */
 function renderClockButtons(view, isTimed) {
   setText("run", clock.isRunning ? "Pause" : "Run the clock");
-  setEnabled("run", true);
-  byId("run").hidden = view.table === null;
+  setEnabled("run", !tutor.isAsking && !tutor.isMeasured);
+  byId("run").hidden = view.table === null || (tutor.lesson !== undefined && !isTimed);
   byId("hearts").hidden = view.client === null;
 
   const leader = newestLeader(view);
-  byId("crash").hidden = !isTimed || view.client === null;
+  byId("crash").hidden = !isTimed || view.client === null || tutor.isReplay;
   setEnabled("crash", leader !== undefined);
 
   const crashedNode = view.nodes.find((node) => !node.up);
-  byId("restart").hidden = !isTimed || !crashedNode;
+  byId("restart").hidden = !isTimed || !crashedNode || tutor.isReplay;
   setText("restart", `Restart ${crashedNode?.name ?? ""}`);
 
   faultCommands = { crash: `crash ${leader?.name}`, restart: `restart ${crashedNode?.name}` };
@@ -434,14 +397,13 @@ function renderStopped(answer) {
   const latestQuorum = view.chosen?.at(-1)?.voters ?? [];
   cluster.show(answer, {
     quorum: guessResult() === null ? [] : latestQuorum,
-    isAsking: tutor.isAwaitingPick,
-    revealsChosen: revealedHeight(view) === Infinity,
+    revealsChosen: revealedHeight(view) === Infinity && !tutor.isAsking,
   });
   document.documentElement.style.scrollPaddingTop = `${byId("now").offsetHeight + TOOLBAR_CLEARANCE}px`;
 
   // The diagram of a long run is slow to draw, so let the browser paint everything else first.
   const drawDiagram = () => {
-    if (answer === run.answer) renderDiagram(answer, revealedHeight(view), goTo);
+    if (view === run.answer?.view) renderDiagram(answer, revealedHeight(view), goTo);
   };
   requestAnimationFrame(() => setTimeout(drawDiagram));
 }
@@ -452,12 +414,13 @@ function renderStepControls({ view, at, commands, guide, is_pending: isPending }
   positionSlider.value = String(at);
   byId("where").textContent = `${at} of ${commands.length}`;
 
-  setEnabled("back", at > 0);
+  setEnabled("back", at > 0 && !tutor.isAsking);
   setEnabled("next", guide.next !== null);
-  setEnabled("play", guide.next !== null);
-  setEnabled("finish", isPending || at < commands.length);
+  setEnabled("play", guide.next !== null || run.isTimed);
+  setEnabled("finish", (isPending && !tutor.isReplay) || at < commands.length);
   setText("next", guide.next?.text ?? "Next step");
-  byId("heartbeats").hidden = view.client === null || run.isTimed;
+  byId("heartbeats").hidden = view.client === null || run.isTimed || tutor.lesson !== undefined;
+  inputById("quiet").checked = run.state.isQuiet;
 }
 
 /**
@@ -465,7 +428,7 @@ function renderStepControls({ view, at, commands, guide, is_pending: isPending }
  * @param {Answer} answer
  */
 function renderQuestion(answer) {
-  const isLessonAsking = tutor.show(run.lesson, answer, guessResult());
+  const isLessonAsking = tutor.show(answer, guessResult());
   if (isLessonAsking) return;
 
   const { question } = answer.view;
@@ -474,9 +437,9 @@ function renderQuestion(answer) {
     return;
   }
 
-  askWhetherChosen(question, guessResult(), (isCorrect) => {
-    lastGuess = { shownAnswer: answer, isCorrect };
-    render(answer);
+  askWhetherChosen(question, run.state.guess, (guess) => {
+    run.update({ guess });
+    rerender();
   });
 }
 
@@ -508,7 +471,8 @@ function newestLeader(view) {
 
 /** Returns whether the student's guess about the current position was correct, or `null` if there is none. */
 function guessResult() {
-  return lastGuess.shownAnswer === run.answer ? lastGuess.isCorrect : null;
+  const { guess } = run.state;
+  return guess === "" || run.isTimed ? null : (guess === "Yes") === run.answer?.view.question?.is_so;
 }
 
 /** @param {View} view */
@@ -521,9 +485,9 @@ function isAwaitingGuess(view) {
  * @param {View} view
  */
 function revealedHeight(view) {
-  if (!isAwaitingGuess(view) || run.progress.pick !== null) return Infinity;
+  if (!isAwaitingGuess(view) || run.state.pick !== "") return Infinity;
   // In a lesson, working out what is chosen is part of the task.
-  if (run.lesson !== null) return 0;
+  if (tutor.lesson) return 0;
 
   const decisiveIndex = (view.question?.since ?? view.ends.length) - 1;
   return view.ends[decisiveIndex - 1] ?? 0;

@@ -7,9 +7,6 @@
  * @property {string} invitation Suggests what the student can try.
  */
 
-/** Identifies these runs in the browser's history, where a lesson would store its title. */
-export const PRESET_TITLE = "A running cluster";
-
 /** @type {Preset[]} */
 export const PRESETS = [
   logPreset("Multi-Paxos", "multi", 3),

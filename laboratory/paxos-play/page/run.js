@@ -1,25 +1,26 @@
-// The current run, which consists of a script and a position in it. Every change is a request to the program, whose
-// answer the page then draws. If a request fails, nothing changes. The browser's current history entry describes the
-// run on display, although it can lag behind the commands that a running clock adds.
+// The current run, which consists of a script, a position in it and the student's state. Every change to the script is
+// a request to the program, whose answer the page then draws. If a request fails, nothing changes. The address
+// describes the run on display, although it can lag behind the commands that a running clock adds.
+//
+// Holding a message or changing a setting is a step like any other: it takes effect at its position, and replaces the
+// rest of the script. The recorded commands therefore never contradict it.
 
 import { POSSIBLY_TRUNCATED, TRUNCATED, formatHash } from "./address.js";
 import { HistoryWriter } from "./history.js";
 import { Program } from "./program.js";
-import { NO_PROGRESS } from "./progress.js";
 import { formatScript, formatTimingNote, parseTimingNote, timestampOf } from "./script.js";
+import { INITIAL_STATE } from "./state.js";
+import { holdKey } from "./view.js";
 
 /** @import { LinkedRun } from "./address.js" */
-/** @import { EntryState } from "./history.js" */
-/** @import { Progress } from "./progress.js" */
+/** @import { State } from "./state.js" */
 /** @import { Answer, TickResult, Timing } from "./types.js" */
 
 /**
  * @typedef {object} OpenOptions
  * @property {number | null} [at] The position to show, or `null` for the end. Defaults to the start, unless the script
  *   ends with a note about changed settings, which apply at a position of their own.
- * @property {string | null} [lesson] The title of the lesson that the run belongs to.
- * @property {Partial<Progress>} [progress] The student's answers in that lesson.
- * @property {string[]} [held] The messages to hold back.
+ * @property {Partial<State>} [state]
  * @property {boolean} [isLink] Whether the browser has navigated to the run, and so has added a history entry itself.
  * @property {Timing} [timing] The settings for the clock.
  */
@@ -28,7 +29,8 @@ import { formatScript, formatTimingNote, parseTimingNote, timestampOf } from "./
  * @typedef {object} RunCallbacks
  * @property {(answer: Answer) => void} onAnswer
  * @property {(problem: string) => void} onProblem
- * @property {() => boolean} isClockRunning
+ * @property {(time: number) => void} onOpen Called before the first answer of another run.
+ * @property {() => Pick<State, "isRunning" | "time">} clockState
  */
 
 const MAX_REPLAYED_PER_TICK = 100;
@@ -40,22 +42,18 @@ const SAVE_DELAY_PER_COMMAND_MS = 3;
 
 export class Run {
   program = new Program(() => this.catchUp());
-  history = new HistoryWriter(() => this.describeEntry());
+  history = new HistoryWriter(() => (this.answer && !this.destination ? this.hash : null));
 
   /** @type {Answer | null} The program's latest answer. */
   answer = null;
 
-  /** @type {string | null} The title of the lesson that this run belongs to. */
-  lesson = null;
+  state = INITIAL_STATE;
 
-  /** The student's answers in that lesson. */
-  progress = NO_PROGRESS;
-
-  /** @type {Timing | null} Changed clock settings that no command has recorded in the script yet. */
-  pendingTiming = null;
-
-  /** @type {Set<string>} The `holdKey` of each message that the student is holding back. */
-  heldMessages = new Set();
+  /**
+   * Changed clock settings that no command has recorded yet. The position `Infinity` is the end of the script.
+   * @type {{ timing: Timing, position: number } | null}
+   */
+  timingChange = null;
 
   /** The problem with the last request, or an empty string. */
   problem = "";
@@ -85,13 +83,25 @@ export class Run {
   get script() {
     if (!this.answer) return "";
 
-    const timingNote = this.pendingTiming ? formatTimingNote(this.pendingTiming, this.answer.at) : "";
-    return formatScript(this.answer) + timingNote;
+    const { answer, timingChange: change } = this;
+    const note = change && formatTimingNote(change.timing, Math.min(change.position, answer.commands.length));
+    return formatScript(answer) + (note ?? "");
   }
 
-  /** The URL fragment that opens this run at its current position. */
+  /** The URL fragment that restores all of the student's work on this run. */
   get hash() {
-    return formatHash(this.script, this.answer?.at ?? 0);
+    return formatHash(this.script, this.answer?.at ?? 0, { ...this.state, ...this.page.clockState() });
+  }
+
+  /** The settings that were changed at the current position, if any. */
+  get pendingTiming() {
+    const { answer, timingChange: change } = this;
+    return change && answer?.at === Math.min(change.position, answer?.commands.length ?? 0) ? change.timing : null;
+  }
+
+  /** The holds that are in effect at the current position. */
+  get holds() {
+    return Object.fromEntries(Object.entries(this.state.holds).filter(([, since]) => since <= (this.answer?.at ?? 0)));
   }
 
   get isAtEnd() {
@@ -113,33 +123,31 @@ export class Run {
    */
   open(script, options = {}) {
     const note = parseTimingNote(script);
-    const { at = note?.position ?? 0, timing = note?.timing, lesson = null, progress, held = [], isLink } = options;
+    const { at = note?.position ?? 0, timing, isLink } = options;
+    const state = { ...INITIAL_STATE, ...options.state };
     const destination = { script, options };
     if (isLink) this.destination = destination;
 
     const onSuccess = () => {
       if (!isLink) this.history.push();
 
-      this.lesson = lesson;
-      this.progress = { ...NO_PROGRESS, ...progress };
-      this.pendingTiming = timing ?? null;
-      this.heldMessages.clear();
-      for (const key of held) this.heldMessages.add(key);
+      this.timingChange = timing ? { timing, position: Infinity } : note;
+      this.page.onOpen(state.time);
+      return state;
     };
     const onEnd = () => {
       // If the server is down, `catchUp` tries again later.
       if (this.destination === destination && this.program.isReachable) this.destination = null;
     };
-    return this.send(() => ({ show: { ...this.requestBody(script, at), held } }), { onSuccess, onEnd });
+    return this.send(() => ({ show: this.requestBody(script, at, state.holds) }), { onSuccess, onEnd });
   }
 
   /**
    * Opens as much of a linked run as possible, and warns if the link is incomplete.
    * @param {LinkedRun} link
-   * @param {EntryState} state
    */
-  async openLink({ script, at, damage }, { lesson, progress, held }) {
-    const isOpened = await this.open(script, { at, lesson, progress, held, isLink: true });
+  async openLink({ script, at, state, damage }) {
+    const isOpened = await this.open(script, { at, state, isLink: true });
 
     const opened = isOpened ? this.answer : null;
     const isMissingCommands = opened !== null && opened.commands.length < at;
@@ -148,35 +156,58 @@ export class Run {
     } else if (damage !== null || isMissingCommands) {
       this.report(`${damage ?? POSSIBLY_TRUNCATED} ${this.problem}`.trim());
     }
+    return isOpened;
   }
 
   /**
-   * Adds a command at the current position. Any later commands are dropped, but remain in the browser's history.
-   * @param {string} command
-   * @param {boolean} deliversHeartbeats Whether heartbeats and their replies then arrive automatically.
-   * @param {Partial<Progress>} [progressChanges] How the command affects the lesson.
-   * @returns {Promise<boolean>} Whether the command was applied.
+   * Takes a step at the current position.
+   * @param {{ command?: string, toggledHold?: string, timing?: Timing }} step `toggledHold` is a `holdKey`.
+   * @returns {Promise<boolean>} Whether the step was taken.
    */
-  append(command, deliversHeartbeats, progressChanges) {
+  take({ command = "", toggledHold, timing }) {
+    let { holds } = this;
     const buildRequest = () => {
       if (!this.answer) return null;
 
-      const body = this.requestBody(`${formatScript(this.answer, this.answer.at)}${command}\n`, null);
-      return deliversHeartbeats ? { quiet: body } : { show: body };
+      // Delivering a held message by hand releases it.
+      const { at, view } = this.answer;
+      const delivered = view.messages.find(({ name }) => command.split("  #")[0] === `deliver ${name}`);
+      holds = this.holds;
+      if (delivered) delete holds[holdKey(delivered)];
+
+      if (toggledHold && toggledHold in holds) {
+        delete holds[toggledHold];
+      } else if (toggledHold) {
+        holds[toggledHold] = at;
+      }
+
+      const body = this.requestBody(`${formatScript(this.answer, at)}${command}\n`, null, holds);
+      return command !== "" && this.state.isQuiet && !this.isTimed ? { quiet: body } : { show: body };
     };
     const onSuccess = () => {
-      if (!this.isAtEnd) {
-        this.history.push();
-        this.progress = { ...this.progress, isCredited: false }; // the new branch has to earn its own tick
-      }
-      this.progress = { ...this.progress, ...progressChanges };
+      this.branch();
+      if (timing) this.timingChange = { timing, position: Infinity };
+      return { holds };
     };
     return this.send(buildRequest, { discardOnProblem: true, onSuccess });
   }
 
-  /** @param {Partial<Progress>} changes */
-  updateProgress(changes) {
-    this.progress = { ...this.progress, ...changes };
+  /**
+   * Forgets everything after the current position, which remains in the browser's history.
+   * @private
+   */
+  branch() {
+    const { holds, isAtEnd, pendingTiming: timing } = this;
+    if (!isAtEnd) this.history.push();
+
+    this.timingChange = timing && { timing, position: Infinity };
+    // A new branch has to earn its own tick.
+    this.state = { ...this.state, holds, isCredited: this.state.isCredited && isAtEnd };
+  }
+
+  /** @param {Partial<State>} changes */
+  update(changes) {
+    this.state = { ...this.state, ...changes };
     this.history.save();
   }
 
@@ -219,16 +250,6 @@ export class Run {
     return this.send(() => this.answer && this.seekRequest(this.answer.at), { problem });
   }
 
-  /** @param {string} key The `holdKey` of the message to hold or release. */
-  toggleHold(key) {
-    if (this.heldMessages.has(key)) {
-      this.heldMessages.delete(key);
-    } else {
-      this.heldMessages.add(key);
-    }
-    return this.refresh();
-  }
-
   /**
    * Advances to the time `until`, first with the script's remaining commands and then with those that the clock
    * schedules. To keep long runs fast, it fetches only a partial answer.
@@ -259,13 +280,13 @@ export class Run {
   async applyTick(until, timing, replacement) {
     const previous = /** @type {Answer} */ (this.answer);
 
-    // The clock may schedule its own commands only once the recorded ones have run out.
+    // The clock schedules its own commands only after a tick has shown the settings at the end of the recorded ones.
     const remaining = replacement ?? previous.commands.slice(previous.at);
     const recorded = commandsDueBy(until ?? Infinity, remaining);
-    const isExhausted = recorded.length === remaining.length;
-    const tick = { at: previous.at, recorded, until: isExhausted ? until : null, timing, held: [...this.heldMessages] };
+    const held = Object.keys(this.holds);
+    const tick = { at: previous.at, recorded, until: remaining.length === 0 ? until : null, timing, held };
     const result = await this.requestTick(tick);
-    if (replacement && !this.isAtEnd) this.history.push();
+    if (replacement || this.isAtEnd) this.branch();
 
     const keptCount = replacement ? previous.at : previous.commands.length;
     const appliedReplacement = replacement?.slice(0, result.at - previous.at) ?? [];
@@ -313,7 +334,7 @@ export class Run {
    * @param {object} [options]
    * @param {boolean} [options.discardOnProblem] Leaves the run unchanged if a command is impossible.
    * @param {string | null} [options.problem] A message to show if the answer has none of its own.
-   * @param {() => void} [options.onSuccess] Called just before the answer replaces the previous one.
+   * @param {() => Partial<State>} [options.onSuccess] Called just before the answer replaces the previous one.
    * @param {() => void} [options.onEnd] Called after a success or a failure.
    * @returns {Promise<boolean>} Whether the page now shows the answer.
    */
@@ -326,7 +347,9 @@ export class Run {
       const answer = await this.program.request(request);
       if (discardOnProblem && answer.problem !== null) throw new Error(answer.problem);
 
-      onSuccess?.();
+      const changes = onSuccess?.();
+      const guess = answer.at === this.answer?.at ? this.state.guess : "";
+      this.state = { ...this.state, guess, ...changes };
       this.answer = answer;
       this.report(answer.problem ?? problem ?? "");
       this.page.onAnswer(answer);
@@ -375,8 +398,8 @@ export class Run {
    * @param {string} script
    * @param {number | null} at A position, or `null` for the end.
    */
-  requestBody(script, at) {
-    return { script, at, held: [...this.heldMessages], window: this.windowId };
+  requestBody(script, at, holds = this.state.holds) {
+    return { script, at, held: Object.keys(holds), window: this.windowId };
   }
 
   /**
@@ -386,17 +409,6 @@ export class Run {
   report(problem) {
     this.problem = problem;
     this.page.onProblem(problem);
-  }
-
-  /**
-   * Returns the history entry for the run on display, or `null` if the current entry belongs to another run.
-   * @private
-   */
-  describeEntry() {
-    if (!this.answer || this.destination) return null;
-
-    const { hash, lesson, progress } = this;
-    return { hash, state: { lesson, progress, held: [...this.heldMessages], isRunning: this.page.isClockRunning() } };
   }
 }
 

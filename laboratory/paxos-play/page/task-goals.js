@@ -1,10 +1,15 @@
 // The goals of the tasks in `basic-lessons.js`. `goals.js` documents the fields, and `tests/goals.mjs` compares each
 // goal with an independent statement of it.
 
-import { isLeader, isNodeUp } from "./view.js";
+import { isLeader } from "./view.js";
 
 /** @import { Condition, Goal } from "./goals.js" */
 /** @import { RunEvent, View } from "./types.js" */
+
+const N1_PROPOSES = "request n1 propose blue";
+const N1_CAMPAIGNS = "request n1 campaign";
+const OTHERS_PROPOSE = ["request n2 propose red", "request n3 propose green"];
+const RETRIES = ["fire n1 Retry", "fire n2 Retry"];
 
 /** @type {Goal} */
 const VALUE_CHOSEN = {
@@ -20,6 +25,7 @@ const N1_CRASHES = {
   text: "n1 crashes and stays down",
   isMetBy: ({ kind, node }) => kind === "crashed" && node === "n1",
   isUndoneBy: ({ kind, node }) => kind === "restarted" && node === "n1",
+  moves: ["crash n1"],
 };
 
 /** @type {Goal} */
@@ -29,19 +35,23 @@ const VALUE_SURVIVES = {
       text: "Only n1 is asked to propose blue",
       isMetBy: (event) => isBlue(event, "asked") && event.node === "n1",
       isUndoneBy: sharesBlue,
+      moves: [N1_PROPOSES, "crash n1"],
     },
-    N1_CRASHES,
+    { ...N1_CRASHES, obstacle: (view) => isIdle(view) && blueIsStranded(view, [N1_PROPOSES, "fire n1 Retry"]) },
     {
-      text: "Another node is asked to propose another value",
-      isMetBy: (event) => event.kind === "asked" && event.node !== "n1" && event.value !== "blue",
-      advise: adviseIfBlueIsStranded,
+      text: "Another node, which doesn't know blue, is asked to propose another value",
+      isMetBy: (event, _since, past) => isRivalRequest(event, past),
+      obstacle: (view) => blueIsStranded(view),
     },
     {
       text: "That node learns blue",
-      isMetBy: (event, since) => isBlue(event, "learned") && eventsOf(since, "asked", event.node).length > 0,
-      advise: adviseIfBlueIsStranded,
+      isMetBy: (event, since, past) =>
+        isBlue(event, "learned") && eventsOf(since, "asked", event.node).some((asked) => isRivalRequest(asked, past)),
+      obstacle: (view) => blueIsStranded(view),
     },
   ],
+  // A crash makes a node forget what it has learned.
+  moves: [...OTHERS_PROPOSE, "crash n2"],
   lostBy(event) {
     if (event.kind === "chosen" && event.value !== "blue") return `${event.value} is chosen, so blue never will be.`;
     return lossIfBlueIsShared(event);
@@ -64,6 +74,7 @@ const PROPOSERS_BLOCKED = {
       },
     },
   ],
+  moves: [N1_PROPOSES, "request n2 propose red", ...RETRIES],
   lostBy: ({ kind, value }) => kind === "chosen" && `${value} is chosen, because a majority voted in one ballot.`,
 };
 
@@ -74,13 +85,14 @@ const PROMISE_LOST = {
       text: "n2 writes a promise and doesn't sync it",
       isMetBy: ({ kind, node }) => kind === "wrote_promise" && node === "n2",
       isUndoneBy: ({ kind, node }) => (kind === "synced" || kind === "crashed") && node === "n2",
-      advise: (view) => !isNodeUp(view, "n2") && "n2 crashed without losing a promise. Restart it.",
+      obstacle: n2CannotPromise,
     },
     {
       text: "n2 crashes and loses the promise",
       isMetBy: ({ kind, node }) => kind === "lost_promise" && node === "n2",
     },
   ],
+  moves: [N1_PROPOSES, ...OTHERS_PROPOSE, "crash n1"],
 };
 
 const MAX_STEPS_TO_VIOLATION = 12;
@@ -95,6 +107,7 @@ const TWO_VALUES_CHOSEN = {
     },
   ],
   maxSteps: MAX_STEPS_TO_VIOLATION,
+  moves: [N1_PROPOSES, ...OTHERS_PROPOSE, "crash n3"],
 };
 
 /** @type {Goal} */
@@ -103,19 +116,19 @@ const WORK_FINISHED = {
     {
       text: "n1 is elected",
       isMetBy: ({ kind, node }) => kind === "elected" && node === "n1",
-      advise: adviseIfN1IsNotLeader,
+      obstacle: n1IsNotLeader,
     },
     {
       text: "n1 proposes blue (no other node is asked to)",
       isMetBy: (event) => isBlue(event, "proposed") && event.node === "n1",
       isUndoneBy: sharesBlue,
-      advise: adviseIfN1IsNotLeader,
+      obstacle: n1IsNotLeader,
     },
-    { ...N1_CRASHES, advise: (view) => adviseIfBlueIsStranded(view) && adviseIfN1IsNotLeader(view) },
+    { ...N1_CRASHES, obstacle: (view) => isIdle(view) && blueIsStranded(view, [N1_PROPOSES, N1_CAMPAIGNS]) },
     {
-      text: "Another node is elected",
+      text: "After that, another node is elected",
       isMetBy: ({ kind, node }) => kind === "elected" && node !== "n1",
-      advise: adviseIfBlueIsStranded,
+      obstacle: (view) => blueIsStranded(view) || electionIsNeeded(view),
     },
     {
       text: "Only then does it learn blue",
@@ -123,9 +136,10 @@ const WORK_FINISHED = {
         isBlue(event, "learned") &&
         eventsOf(since, "elected", event.node).length > 0 &&
         eventsOf(past, "learned", event.node).find(({ value }) => value === "blue") === event,
-      advise: (view) => adviseIfBlueIsStranded(view) || adviseIfLeaderKnowsBlue(view),
+      obstacle: (view) => blueIsStranded(view) || (isIdle(view) && electionIsNeeded(view)),
     },
   ],
+  moves: [N1_PROPOSES, N1_CAMPAIGNS],
   lostBy(event, past) {
     const isKnownToAll = isBlue(event, "learned") && ["n2", "n3"].every((node) => hasLearnedBlue(past, node));
     if (isKnownToAll) return "n2 and n3 have both learned blue, so a new leader has no work left to finish.";
@@ -146,6 +160,7 @@ const COLLISION_RESOLVED = {
       isMetBy: ({ kind, ballot }) => kind === "chosen" && ballot?.owner !== null,
     },
   ],
+  moves: [N1_PROPOSES, ...OTHERS_PROPOSE, ...RETRIES],
   lostBy({ kind, value, ballot }) {
     if (kind !== "chosen") return false;
     return ballot?.owner === null
@@ -177,23 +192,61 @@ function lossIfBlueIsShared(event) {
   return sharesBlue(event) && `${event.node} was asked to propose blue, but only n1 may be.`;
 }
 
+/**
+ * Whether `event` asks a node other than n1 for another value. A node that knows blue would just repeat it, until a
+ * crash makes it forget.
+ * @param {RunEvent} event
+ * @param {RunEvent[]} past
+ */
+function isRivalRequest(event, past) {
+  const { kind, node, value } = event;
+  const earlier = past.slice(0, past.indexOf(event)).filter((other) => other.node === node);
+  const knowsBlue = earlier.findLast((other) => ["learned", "crashed"].includes(other.kind))?.kind === "learned";
+  return kind === "asked" && node !== "n1" && value !== "blue" && !knowsBlue;
+}
+
 /** @param {View} view */
-function adviseIfBlueIsStranded({ events, messages }) {
-  const hasOtherVote = events.some((event) => isBlue(event, "voted") && event.node !== "n1");
+function blueIsStranded({ table, messages }, moves = ["restart n1"]) {
+  const cells = table?.columns.flatMap((column) => column.cells.slice(1)) ?? [];
+  const hasOtherVote = cells.some(({ vote, learned }) => vote?.value === "blue" || learned === "blue");
   const mayStillVote = messages.some(({ from, phase }) => from === "n1" && phase === "propose");
-  return !hasOtherVote && !mayStillVote && "No other node has voted for blue. You can restart n1 and let it try again.";
+  return !hasOtherVote && !mayStillVote && { why: "No other node has a vote for blue, so n1 must try again.", moves };
 }
 
 /** @param {View} view */
-function adviseIfN1IsNotLeader({ nodes: [n1] }) {
-  return !isLeader(n1) && "Only a leader can propose, so elect n1 first: ask it to lead, and deliver the messages.";
+function n2CannotPromise({ events, messages, nodes }) {
+  const [, n2] = nodes;
+  if (!n2.up) return { why: "n2 crashed without losing a promise.", moves: ["restart n2"] };
+  if (n2.learned.length > 0) return { why: "n2 knows the result, until a crash makes it forget.", moves: ["crash n2"] };
+
+  const isUnsent = nodes.some(({ waiting }) => waiting.some((text) => text.startsWith("Prepare")));
+  const isInFlight = messages.some(({ to, text }) => to === "n2" && text.startsWith("Prepare"));
+  const why = "n2 promises only when it gets a Prepare, and none is on its way.";
+  return events.length > 0 && !isUnsent && !isInFlight && { why, moves: PROMISE_LOST.moves ?? [] };
 }
 
 /** @param {View} view */
-function adviseIfLeaderKnowsBlue({ events, nodes }) {
-  const leaders = nodes.filter(isLeader);
-  const isKnown = leaders.length > 0 && leaders.every(({ name }) => hasLearnedBlue(events, name));
-  return isKnown && `${leaders[0].name} already knew blue. Ask a node that doesn't know it to lead.`;
+function n1IsNotLeader(view) {
+  const why = "Only a leader can propose, so elect n1 first.";
+  return !isLeader(view.nodes[0]) && !isElecting(view) && { why, moves: [N1_CAMPAIGNS] };
+}
+
+/** @param {View} view */
+function electionIsNeeded(view) {
+  const candidates = ["n2", "n3"].filter((node) => !hasLearnedBlue(view.events, node));
+  const why = "A node that hasn't learned blue must win an election while n1 is down.";
+  const isDue = isIdle(view) || (view.nodes.some(isLeader) && !isElecting(view));
+  return isDue && { why, moves: candidates.map((node) => `request ${node} campaign`) };
+}
+
+/** @param {View} view */
+function isElecting({ messages }) {
+  return messages.some(({ text, why_not: obstacle }) => obstacle === null && /^(Prepare|Promise)/.test(text));
+}
+
+/** @param {View} view */
+function isIdle({ messages }) {
+  return messages.every((message) => message.why_not !== null);
 }
 
 /**

@@ -2,8 +2,8 @@
 
 import { button, showBanner } from "./banner.js";
 import { el } from "./dom.js";
-import { measureProgress } from "./goals.js";
-import { clearQuestion } from "./guide.js";
+import { advise, measureProgress } from "./goals.js";
+import { lessonNumber } from "./lessons.js";
 
 /** @import { Condition, Goal } from "./goals.js" */
 /** @import { Task } from "./lessons.js" */
@@ -18,89 +18,57 @@ import { clearQuestion } from "./guide.js";
  *   value is chosen, because its tick would give that away.
  */
 
-/**
- * The comment on a solution's first command. As part of the script, it identifies the solution after a reload too, and
- * it disappears when the student replaces that command with their own.
- */
+/** The comment on a solution's first command. As part of the script, it identifies the solution after a reload too. */
 const SOLUTION_MARK = "This is one possible solution.";
 
+/** @param {Answer | null} answer */
+export function isSolution(answer) {
+  return Boolean(answer?.comments[0]?.startsWith(SOLUTION_MARK));
+}
+
+/**
+ * @param {Tutor} tutor
+ * @param {Task} task
+ */
+export function solutionButton({ page }, task) {
+  const script = `${task.script}# ${SOLUTION_MARK}\n${task.solution}`;
+  return button("Show a solution", () => page.openRun(script, { state: { lesson: lessonNumber(task) } }));
+}
+
 /**
  * @param {Tutor} tutor
  * @param {Task} task
  * @param {Answer} answer
  * @param {boolean | null} guessResult
- * @returns {boolean} Whether the task hides the question "Is a value chosen now?".
  */
 export function showTask(tutor, task, answer, guessResult) {
-  // While the clock is running, the answers have no events.
-  if (!answer.isPartial) showProgress(tutor, task, answer, guessResult);
-
-  const hidesQuestion = !task.requiresGuess && tutor.neededControls !== null;
-  if (hidesQuestion) clearQuestion();
-  return hidesQuestion;
-}
-
-/**
- * @param {Tutor} tutor
- * @param {Task} task
- */
-export function solutionButton({ page }, { script, solution, title }) {
-  return button("Show a solution", async () => {
-    const isOpened = await page.openRun(`${script}# ${SOLUTION_MARK}\n${solution}`, { at: 0, lesson: title });
-    if (isOpened) page.showMessage("One possible solution is loaded. Step through it, or press Play.");
-  });
-}
-
-/**
- * @param {Tutor} tutor
- * @param {Task} task
- * @param {Answer} answer
- * @param {boolean | null} guessResult
- */
-function showProgress(tutor, task, answer, guessResult) {
   const heading = `${task.title}: ${task.goal}`;
-  if (answer.head !== task.script.trim()) {
-    showBanner([heading], [note("This run doesn't start from the lesson's setup. Select the lesson again.")]);
-    return;
-  }
-
   const { conditions } = task.checklist;
   const progress = measureProgress(task.checklist, answer.view.events, answer.at);
-  const isWithheld = task.requiresGuess && !guessResult && !tutor.progress.isCredited;
+  const isWithheld = task.requiresGuess && !guessResult && !tutor.state.isCredited;
   const metCount = Math.min(progress.metCount, conditions.length - (isWithheld ? 1 : 0));
   const list = checklist(conditions, metCount);
-
-  const isSolution = answer.comments[0]?.startsWith(SOLUTION_MARK);
   const tryButton = button("Try it yourself", () => tutor.startLesson(task), "primary");
 
-  if (progress.loss !== null) {
+  if (isSolution(answer) && metCount < conditions.length) {
+    showBanner([heading], [list, tryButton, note("You are watching a solution. Step through it, or press Play.")]);
+  } else if (isSolution(answer)) {
+    const headline = "The solution has reached the goal. To finish the lesson, reach it yourself.";
+    showBanner([headline, task.rule], [list, tryButton]);
+  } else if (progress.loss !== null) {
     showBanner([heading, `✗ ${progress.loss} Go back and take a different step.`], [list], "wrong");
   } else if (metCount < conditions.length) {
-    const advice = advise(task, metCount, answer, guessResult);
+    const advice = task.requiresGuess ? adviseOnGuess(guessResult) : advise(task.checklist, metCount, answer);
     showBanner([heading], advice ? [list, note(advice)] : [list]);
-  } else if (isSolution) {
-    showBanner(
-      ["The solution has reached the goal. To finish the lesson, reach it yourself.", task.rule],
-      [list, tryButton],
-    );
   } else {
     tutor.showSuccess(task, [task.rule], [list]);
   }
 }
 
-/**
- * Returns advice on the first condition that isn't met, if there is any.
- * @param {Task} task
- * @param {number} metCount
- * @param {Answer} answer
- * @param {boolean | null} guessResult
- */
-function advise({ checklist: { conditions, maxSteps }, requiresGuess }, metCount, { view, at }, guessResult) {
-  if (requiresGuess) {
-    if (guessResult === false) return "Your answer was not right. Step forwards or back, then answer again.";
-    return "Answer the question when you think that a value is chosen.";
-  }
-  return conditions[metCount].advise?.(view) || (maxSteps !== undefined && `Steps left: ${maxSteps - at}.`);
+/** @param {boolean | null} guessResult */
+function adviseOnGuess(guessResult) {
+  if (guessResult === false) return "Your answer was not right. Step forwards or back, then answer again.";
+  return "Answer the question when you think that a value is chosen.";
 }
 
 /**

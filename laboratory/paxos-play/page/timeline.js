@@ -52,7 +52,8 @@ export function renderTimeline(view, goTo) {
   );
 
   const isInOutage = outages.at(-1)?.ended === null;
-  setText("status", status);
+  // A lesson locks the settings while it measures a run.
+  setText("status", byId("settings").hasAttribute("disabled") ? status.replace(/ To recover, .*/, "") : status);
   byId("status").className = hasClient && !isInOutage ? "up" : "down";
   byId("idle").hidden = !isIdle;
   // Keep the sliders visible during a pause if the student needs them to end the outage.

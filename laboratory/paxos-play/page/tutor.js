@@ -1,34 +1,41 @@
 // Leads the student through a lesson: shows its goal, asks its questions and gives the verdict. `lessons.js` describes
 // the three kinds of lesson, which are tasks, quizzes and trials. `task.js` shows the tasks.
+//
+// Only in a task does the student change the run. Everything else is a *replay*, so a verdict is always about the run
+// that the lesson asked about. Verdicts aren't stored, but worked out from the run on display.
 
 import { button, showBanner } from "./banner.js";
 import { collapsible } from "./controls.js";
-import { byId, el, inputById, selectById, setChildren, setEnabled } from "./dom.js";
-import { askQuestion, clearQuestion, replaceIdleHint } from "./guide.js";
+import { byId, el, inputById, selectById, setChildren } from "./dom.js";
+import { askQuestion, clearQuestion } from "./guide.js";
 import { markFinished } from "./lesson-menu.js";
 import { LESSONS, commandsOf, lessonNumber, scriptOf } from "./lessons.js";
 import { isInBook } from "./program.js";
-import { showTask, solutionButton } from "./task.js";
+import { timestampOf } from "./script.js";
+import { isSolution, showTask, solutionButton } from "./task.js";
 
 /** @import { Clock } from "./clock.js" */
 /** @import { Branch, Lesson, Quiz, Trial } from "./lessons.js" */
-/** @import { QuizPick, TrialVerdict } from "./progress.js" */
 /** @import { OpenOptions, Run } from "./run.js" */
-/** @import { Answer, Time, View } from "./types.js" */
+/** @import { Answer, Guide, Time, View } from "./types.js" */
 
 /**
  * The parts of the page that the tutor controls.
  * @typedef {object} TutorPage
  * @property {(script: string, options: OpenOptions) => Promise<boolean>} openRun Returns whether the run has opened.
  * @property {() => void} togglePlayback
- * @property {(message: string) => void} showMessage
+ * @property {() => void} redraw
  * @property {Clock} clock
  * @property {Run} run
  */
 
+/** The parts of the program's hints that invite a step of the student's own. A task gives its own advice instead. */
+const IDLE_INVITATIONS = /\b(You can|Try to get|Fire its|Restart n|Crash n|n\d doesn't know the result).*/;
+const STEP_INVITATIONS = /, or pick another one first| You can also do something else\.| You decide what.*/;
+
 export class Tutor {
-  /** @type {string[] | null} The words in the lesson's `needs`, or `null` if the page shows all its controls. */
-  neededControls = null;
+  /** @type {Lesson | undefined} */
+  shownLesson;
 
   /** @param {TutorPage} page */
   constructor(page) {
@@ -36,103 +43,125 @@ export class Tutor {
   }
 
   /** The student's answers so far. They belong to the run, so they change only if the next run does open. */
-  get progress() {
-    return this.page.run.progress;
+  get state() {
+    return this.page.run.state;
+  }
+
+  /** The lesson that the run belongs to. A link that was edited or cut short may name a lesson but lack its run. */
+  get lesson() {
+    const { answer } = this.page.run;
+    const lesson = LESSONS[this.state.lesson - 1];
+    if (!lesson || !answer) return undefined;
+
+    const { correctCount, pick } = this.state;
+    let { script } = lesson;
+    if ("questions" in lesson) {
+      script = pick ? scriptOf(lesson, branchFor(lesson, correctCount, pick)) : sceneScript(lesson, correctCount);
+    }
+
+    const hasSetup = answer.head === script.split("\n\n")[0].trim();
+    const hasCommands = commandsOf(script).every((command, index) => command === answer.commands[index]);
+    return hasSetup && hasCommands ? lesson : undefined;
+  }
+
+  /** Whether the student only watches the run, and can't add steps to it. */
+  get isReplay() {
+    const { lesson } = this;
+    return lesson !== undefined && (!("solution" in lesson) || isSolution(this.page.run.answer));
   }
 
   /** Whether a question is open, so that anything that would give away its answer is hidden. */
-  get isAwaitingPick() {
-    return "unseen" in document.body.dataset;
+  get isAsking() {
+    const { lesson, state } = this;
+    if (!lesson || "solution" in lesson) return false;
+    return "questions" in lesson ? state.pick === "" : state.predictions.length < lesson.predictions.length;
   }
 
   /**
-   * Whether the current lesson shows the button for a command.
+   * Whether the page shows the button for a command.
    * @param {string} command
    */
   offers(command) {
-    const needed = this.neededControls;
-    return needed === null || command.split(" ").some((word) => needed.includes(word));
+    const { lesson } = this;
+    const { answer } = this.page.run;
+    if (!lesson || !answer) return true;
+    if (this.isReplay) return command === this.guide(answer).next?.command;
+    return command.split(" ").some((word) => lesson.needs.split(" ").includes(word));
   }
 
   /**
-   * Starts a lesson from its first question.
+   * Returns the program's advice without anything that the lesson doesn't allow.
+   * @param {Answer} answer
+   * @returns {Guide}
+   */
+  guide({ guide, view, at }) {
+    if (!this.lesson) return guide;
+
+    const { isTimed, isAtEnd } = this.page.run;
+    if (!this.isReplay) return guide.next ? guide : { next: null, hint: guide.hint.replace(IDLE_INVITATIONS, "") };
+    if (!isTimed && !isAtEnd) return { ...guide, hint: guide.hint.replace(STEP_INVITATIONS, "") };
+
+    const explainsViolation = view.invariants.some((light) => light.broken_by === at);
+    return { next: null, hint: explainsViolation ? guide.hint : "" };
+  }
+
+  /**
+   * Opens the run that leads up to one of the lesson's questions, by default the first.
    * @param {Lesson} lesson
    * @param {OpenOptions} [options]
    */
-  startLesson(lesson, options) {
-    this.prepareControls(lesson.title);
-    return this.openScene(lesson, 0, options);
+  async startLesson(lesson, options, correctCount = 0) {
+    const script = "questions" in lesson ? sceneScript(lesson, correctCount) : lesson.script;
+
+    await this.page.openRun(script, { ...options, at: null, state: { lesson: lessonNumber(lesson), correctCount } });
+    if (this.isAsking) focusQuestion();
   }
 
   /**
-   * Sets the controls that the lesson with this title relies on, if there is such a lesson.
-   * @param {string | null | undefined} title
-   */
-  prepareControls(title) {
-    const lesson = findLesson(title);
-    if (!lesson) return;
-
-    if ("questions" in lesson) inputById("quiet").checked = !lesson.isAboutHeartbeats;
-    if ("predictions" in lesson) selectById("speed").value = lesson.speed;
-  }
-
-  /**
-   * Opens the run that leads up to one of the lesson's questions.
-   * @param {Lesson} lesson
-   * @param {number} index The question's index in a quiz, or else 0.
-   * @param {OpenOptions} [options]
-   */
-  async openScene(lesson, index, options) {
-    const script = "questions" in lesson ? sceneScript(lesson, index) : lesson.script;
-    const at = commandsOf(script).length;
-
-    await this.page.openRun(script, { ...options, at, lesson: lesson.title, progress: { correctCount: index } });
-    if (this.isAwaitingPick) focusQuestion();
-  }
-
-  /**
-   * Shows the lesson with this title, or hides the lesson's elements if there is none.
-   * @param {string | null} title
    * @param {Answer} answer
    * @param {boolean | null} guessResult Whether the student's guess at "Is a value chosen now?" was correct.
-   * @returns {boolean} Whether the lesson has taken over the question area.
+   * @returns {boolean} Whether a lesson has taken over the question area.
    */
-  show(title, answer, guessResult) {
-    const lesson = findLesson(title);
-    this.updateControls(lesson);
+  show(answer, guessResult) {
+    const { lesson } = this;
     if (!answer.isPartial) setChildren(byId("help"), lesson && this.hintPanel(lesson));
     if (!lesson) return false;
-    if (this.neededControls !== null) replaceIdleHint(answer, this.neededControls);
 
-    if ("solution" in lesson) return showTask(this, lesson, answer, guessResult);
+    const hidesGuess = !("solution" in lesson) || !(lesson.requiresGuess || inputById("all").checked);
+    if (hidesGuess) clearQuestion();
 
-    clearQuestion();
-    if ("predictions" in lesson) {
+    if ("solution" in lesson) {
+      showTask(this, lesson, answer, guessResult);
+    } else if ("predictions" in lesson) {
       this.showTrial(lesson, answer);
-    } else if (this.progress.pick) {
-      this.showPickResult(lesson, answer, this.progress.pick);
-    } else {
+    } else if (this.isAsking) {
       this.showQuizQuestion(lesson, answer);
+    } else {
+      this.showPickResult(lesson, answer);
     }
-    return true;
+    return hidesGuess;
   }
 
-  /** @param {Lesson | undefined} lesson */
-  updateControls(lesson) {
+  /** Shows only the controls and panels that the lesson needs, or all of them if there is no lesson. */
+  updateControls() {
+    const { lesson } = this;
+    const isTrial = lesson !== undefined && "predictions" in lesson;
+    if (isTrial && lesson !== this.shownLesson) selectById("speed").value = lesson.speed;
+    this.shownLesson = lesson;
+
     byId("lesson").hidden = !lesson;
     byId("everything").hidden = !lesson;
-    byId("settings").toggleAttribute("disabled", this.progress.predictedPicks.length > 0);
+    byId("by-hand").hidden = this.isReplay;
+    byId("next").hidden = isTrial;
+    byId("back").hidden = isTrial;
+    byId("settings").toggleAttribute("disabled", isTrial && this.state.predictions.length > 0);
 
     // The style sheet reads these attributes to decide what to hide.
     const { dataset } = document.body;
     delete dataset.unseen;
-    if (lesson && !inputById("all").checked) {
-      this.neededControls = lesson.needs.split(" ");
-      dataset.needs = lesson.needs;
-    } else {
-      this.neededControls = null;
-      delete dataset.needs;
-    }
+    delete dataset.needs;
+    if (lesson && this.isAsking) dataset.unseen = "questions" in lesson ? (lesson.hiddenNodes ?? []).join(" ") : "";
+    if (lesson && !inputById("all").checked) dataset.needs = lesson.needs;
   }
 
   /** @param {Lesson} lesson */
@@ -152,9 +181,9 @@ export class Tutor {
    * @param {Node[]} [extraButtons]
    */
   showSuccess(lesson, explanation, extraButtons = []) {
-    if (!this.progress.isCredited) {
+    if (!this.state.isCredited) {
       markFinished(lesson);
-      this.page.run.updateProgress({ isCredited: true });
+      this.page.run.update({ isCredited: true });
     }
 
     const title = lesson.title.endsWith("?") ? lesson.title : `${lesson.title}.`;
@@ -169,7 +198,7 @@ export class Tutor {
     const controls = [];
     if ("questions" in lesson) {
       for (const [label] of lesson.extraBranches ?? []) {
-        if (label === this.progress.pick?.label) continue;
+        if (label === this.state.pick) continue;
         controls.push(button(label, () => this.playPick(lesson, lesson.questions.length, label)));
       }
     }
@@ -189,14 +218,8 @@ export class Tutor {
    * @param {Answer} answer
    */
   showQuizQuestion(quiz, answer) {
-    const index = this.progress.correctCount % quiz.questions.length;
-    if (!isAtEndOf(sceneScript(quiz, index), answer)) {
-      showPrompt(quiz, quiz.goal, [button("Back to the question", () => this.openScene(quiz, index))]);
-      return;
-    }
-
+    const index = this.state.correctCount % quiz.questions.length;
     showPrompt(quiz, quiz.goal, index > 0 ? [progressNote(quiz, index)] : []);
-    hideSpoilers(quiz.hiddenNodes);
 
     const question = quiz.questions[index];
     const branches = new Map(question.picks);
@@ -206,12 +229,12 @@ export class Tutor {
 
       if (!isCorrect || correctCount === quiz.questions.length) {
         void this.playPick(quiz, correctCount, label, answer.at);
-      } else if (isAtEndOf(sceneScript(quiz, correctCount), answer)) {
-        this.page.run.updateProgress({ correctCount });
+      } else if (sceneScript(quiz, correctCount) === sceneScript(quiz, index)) {
+        this.page.run.update({ correctCount });
         this.showQuizQuestion(quiz, answer);
         focusQuestion();
       } else {
-        void this.openScene(quiz, correctCount);
+        void this.startLesson(quiz, {}, correctCount);
       }
     });
   }
@@ -227,9 +250,9 @@ export class Tutor {
     const { openRun, run, togglePlayback } = this.page;
     const branch = branchFor(quiz, correctCount, label);
     const at = branch.script ? commandsOf(branch.script).length : position;
-    const progress = { correctCount, pick: { label } };
+    const state = { lesson: lessonNumber(quiz), correctCount, pick: label };
 
-    const isOpened = await openRun(scriptOf(quiz, branch), { at, lesson: quiz.title, progress });
+    const isOpened = await openRun(scriptOf(quiz, branch), { at, state });
     const hasMovedOn = run.pendingRequests > 0;
     if (isOpened && !hasMovedOn) togglePlayback();
   }
@@ -237,136 +260,102 @@ export class Tutor {
   /**
    * @param {Quiz} quiz
    * @param {Answer} answer
-   * @param {QuizPick} pick
    */
-  showPickResult(quiz, answer, pick) {
-    const { label } = pick;
-    const { correctCount } = this.progress;
+  showPickResult(quiz, answer) {
+    const { correctCount, pick: label } = this.state;
     const branch = branchFor(quiz, correctCount, label);
     if (answer.at < answer.commands.length) {
       showPrompt(quiz, `You picked “${label}”. Watch what happens.`);
       return;
     }
 
-    // Determine the outcome only once, because the student can take further steps.
-    pick.outcome ??= branch.outcome?.(answer) ?? "";
+    const outcome = branch.outcome?.(answer) ?? "";
     if (branch === quiz.correctBranch) {
-      this.showSuccess(quiz, [pick.outcome, quiz.rule]);
+      this.showSuccess(quiz, [outcome, quiz.rule]);
       return;
     }
 
     const isFinished = correctCount === quiz.questions.length;
-    const retry = button("Answer again", () => this.openScene(quiz, correctCount));
+    const retry = button("Answer again", () => this.startLesson(quiz, {}, correctCount));
     const controls = isFinished ? this.followUps(quiz) : [retry];
-    const headline = `${branch.isSafe ? "This is safe." : "✗"} ${pick.outcome}`;
+    const headline = `${branch.isSafe ? "This is safe." : "✗"} ${outcome}`;
     showBanner([headline, branch.why ?? ""], controls, branch.isSafe ? "safe" : "wrong");
   }
 
   // ---- Trials ----
 
-  /**
-   * Returns the simulated time at which the clock must stop, or `Infinity` unless a trial is being measured.
-   * @param {string | null} title
-   * @param {Answer | null} answer
-   */
-  endTime(title, answer) {
-    const lesson = findLesson(title);
-    const time = answer?.view.time;
-    if (!lesson || !("predictions" in lesson) || !time) return Infinity;
+  /** The simulated time at which the clock must stop, which is `Infinity` except in a trial. */
+  get endTime() {
+    const { lesson } = this;
+    const time = this.page.run.answer?.view.time;
+    return lesson && "predictions" in lesson && time ? lesson.endTime(time) : Infinity;
+  }
 
-    const { verdict, predictedPicks } = this.progress;
-    const isMeasuring = !verdict && predictedPicks.length === lesson.predictions.length;
-    return isMeasuring ? lesson.endTime(time) : Infinity;
+  /** Whether the run on display has reached the end of a trial. A partial answer doesn't say what is due next. */
+  get isMeasured() {
+    const { answer, isAtEnd } = this.page.run;
+    if (!answer || answer.isPartial) return false;
+
+    const nextDue = isAtEnd ? (answer.guide.next?.at ?? Infinity) : (timestampOf(answer.commands[answer.at]) ?? 0);
+    return nextDue > this.endTime;
   }
 
   /**
    * @param {Trial} trial
    * @param {Answer} answer
    */
-  showTrial(trial, answer) {
-    const { clock, run } = this.page;
-    const { view } = answer;
-    if (view.time && !clock.isRunning && clock.now >= this.endTime(trial.title, answer)) {
-      run.updateProgress({ verdict: this.gradeTrial(trial, view.time, view) });
-    }
-
-    // Redrawing buttons while the clock runs would lose clicks.
-    const canRedraw = !answer.isPartial;
-    if (this.progress.verdict) {
-      if (canRedraw) this.showVerdict(trial, this.progress.verdict);
-      return;
-    }
-
-    if (this.progress.predictedPicks.length === trial.predictions.length) {
-      const predictions = this.quotedPredictions(trial).join(" and ");
+  showTrial(trial, { view }) {
+    if (this.isAsking) {
+      showPrompt(trial, trial.goal);
+      this.askPrediction(trial);
+    } else if (view.time && this.isMeasured) {
+      this.showVerdict(trial, view.time, view);
+    } else {
+      const predictions = this.state.predictions.map((label) => `“${label}”`).join(" and ");
       showPrompt(trial, `You predict ${predictions}. Watch the timers around the nodes.`);
-      return;
     }
-
-    const isAtQuestion = isAtEndOf(trial.script, answer);
-    if (canRedraw) showPrompt(trial, trial.goal, isAtQuestion ? [] : [this.retryButton(trial, "Back to the question")]);
-    if (isAtQuestion) this.askPrediction(trial, answer);
   }
 
   /**
    * Asks for the next prediction, and starts the clock after the last one.
    * @param {Trial} trial
-   * @param {Answer} answer
    */
-  askPrediction({ title, predictions }, answer) {
-    const { clock, run } = this.page;
-    const index = this.progress.predictedPicks.length;
-    const prediction = predictions[index];
-    const labels = prediction.picks(clock.timing);
+  askPrediction({ predictions }) {
+    const { clock, redraw, run } = this.page;
+    const index = this.state.predictions.length;
+    const { text, picks } = predictions[index];
 
-    hideSpoilers();
-    askQuestion(`Question ${index + 1} of ${predictions.length}: ${prediction.text}`, labels, (label) => {
-      run.updateProgress({ predictedPicks: [...this.progress.predictedPicks, labels.indexOf(label)] });
-      this.show(title, answer, null);
+    askQuestion(`Question ${index + 1} of ${predictions.length}: ${text}`, picks(clock.timing), (label) => {
+      run.update({ predictions: [...this.state.predictions, label] });
+      redraw();
 
-      if (this.progress.predictedPicks.length < predictions.length) {
+      if (this.isAsking) {
         focusQuestion();
       } else {
-        setEnabled("run", true);
         byId("run").focus();
         clock.start();
       }
     });
   }
 
-  /** @param {Trial} trial */
-  quotedPredictions(trial) {
-    const { timing } = this.page.clock;
-    return this.progress.predictedPicks.map((pick, index) => `“${trial.predictions[index].picks(timing)[pick]}”`);
-  }
-
   /**
    * @param {Trial} trial
    * @param {Time} time
    * @param {View} view
-   * @returns {TrialVerdict}
    */
-  gradeTrial(trial, time, view) {
-    const results = this.progress.predictedPicks.map(
-      (pick, index) => pick === trial.predictions[index].correctPick(time, view),
+  showVerdict(trial, time, view) {
+    const { timing } = time;
+    const labels = this.state.predictions;
+    const results = trial.predictions.map(
+      ({ picks, correctPick }, index) => labels[index] === picks(timing)[correctPick(time, view)],
     );
-    const labels = this.quotedPredictions(trial);
-    const grades = results.map((isCorrect, index) => `${labels[index]} was ${isCorrect ? "right" : "wrong"}`);
+    const grades = results.map((isCorrect, index) => `“${labels[index]}” was ${isCorrect ? "right" : "wrong"}`);
+    const grading = `Your prediction ${grades.join(", and ")}.`;
 
-    return {
-      isCorrect: results.every(Boolean),
-      grading: `Your prediction ${grades.join(", and ")}.`,
-      outcome: trial.outcome(time, view),
-      advice: trial.checkSettings(time),
-    };
-  }
-
-  /**
-   * @param {Trial} trial
-   * @param {TrialVerdict} verdict
-   */
-  showVerdict(trial, { isCorrect, grading, outcome, advice }) {
-    const retry = this.retryButton(trial, isCorrect ? "Try other settings" : "Predict again");
+    const isCorrect = results.every(Boolean);
+    const outcome = trial.outcome(time, view);
+    const advice = trial.checkSettings(time);
+    const retry = button(isCorrect ? "Try other settings" : "Predict again", () => this.startLesson(trial, { timing }));
 
     if (!isCorrect) {
       showBanner([`✗ ${grading}`, outcome, advice ?? trial.rule], [retry], "wrong");
@@ -376,20 +365,6 @@ export class Tutor {
       this.showSuccess(trial, [outcome, trial.rule], [retry]);
     }
   }
-
-  /**
-   * Builds a button that restarts the trial with the current settings.
-   * @param {Trial} trial
-   * @param {string} text
-   */
-  retryButton(trial, text) {
-    return button(text, () => this.openScene(trial, 0, { timing: this.page.clock.timing }));
-  }
-}
-
-/** @param {string | null | undefined} title */
-function findLesson(title) {
-  return LESSONS.find((lesson) => lesson.title === title);
 }
 
 /**
@@ -398,7 +373,7 @@ function findLesson(title) {
  * @param {number} index
  */
 function sceneScript(quiz, index) {
-  const { scene } = quiz.questions[index];
+  const { scene } = quiz.questions[index % quiz.questions.length];
   return scene ? `${quiz.script}${scene}\n` : quiz.script;
 }
 
@@ -412,26 +387,6 @@ function sceneScript(quiz, index) {
 function branchFor(quiz, correctCount, label) {
   const picks = quiz.questions[correctCount]?.picks ?? quiz.extraBranches;
   return new Map(picks).get(label) ?? quiz.correctBranch;
-}
-
-/**
- * Whether the commands applied so far are exactly those of `script`.
- * @param {string} script
- * @param {Answer} answer
- */
-function isAtEndOf(script, { commands, at }) {
-  return commands.slice(0, at).join() === commandsOf(script).join();
-}
-
-/**
- * Hides and disables everything that would give away the answer to a question.
- * @param {string[]} [hiddenNodes] The nodes whose rows in the table are hidden too.
- */
-function hideSpoilers(hiddenNodes = []) {
-  document.body.dataset.unseen = hiddenNodes.join(" ");
-  for (const id of ["next", "play", "finish", "run"]) {
-    setEnabled(id, false);
-  }
 }
 
 /**

@@ -15,6 +15,8 @@ export function start() {
     "--headless",
     "--no-sandbox",
     "--disable-gpu",
+    // Otherwise a page may change its address only 200 times in ten seconds, which a fast machine would exceed.
+    "--disable-ipc-flooding-protection",
     "--remote-debugging-pipe",
     `--user-data-dir=${profile}`,
   ];

@@ -1,7 +1,4 @@
-// Tests the goal of every task on seeded random runs, without a browser.
-//
-// The page checks a goal against the run's events. The `STATEMENTS` below say the same thing independently: they ignore
-// the events, and search the commands and the states that the student sees.
+// Tests the goal of every task on seeded random runs, without a browser, against `statements.mjs`.
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -11,82 +8,19 @@ import { createInterface } from "node:readline";
 import { json } from "node:stream/consumers";
 import { after, before, test } from "node:test";
 
-import { measureProgress } from "../page/goals.js";
+import { advise, measureProgress } from "../page/goals.js";
 import { LESSONS, commandsOf, lessonNumber } from "../page/lessons.js";
+import { checkAdvice, expectedVerdict, seededRandom } from "./statements.mjs";
 
 /** @import { Task } from "../page/lessons.js" */
 /** @import { View } from "../page/types.js" */
-
-/**
- * A command and the state after it. A run starts with a step that has an empty command.
- * @typedef {{ command: string, view: View }} Step
- */
+/** @import { Step } from "./statements.mjs" */
 
 /** Each run costs a request to the unoptimised program, so only the long checks make thousands for every task. */
 const RUNS_PER_TASK = process.env.PAXOS_FULL ? 3000 : 500;
 const MAX_RUN_LENGTH = 30;
+const MAX_ADVISED_STEPS = 120;
 const VALUES = ["blue", "red", "green"];
-
-/**
- * For each task, whether a run reaches the goal with its last step, and whether the goal is out of reach after it.
- * @type {Record<number, { isReached: (run: Step[]) => boolean, isLost: (run: Step[]) => boolean }>}
- */
-const STATEMENTS = {
-  1: { isReached: (run) => chosenValues(run).size > 0, isLost: () => false },
-  2: {
-    isReached(run) {
-      const crash = finalCrashOfN1(run);
-      const wasAsked = run.slice(0, crash).some(({ command }) => command === "request n1 propose blue");
-      const hasLearned = (/** @type {string} */ node) =>
-        knowsBlue(run.at(-1), node) && run.slice(crash).some(({ command }) => command.startsWith(`request ${node} `));
-      return wasAsked && ["n2", "n3"].some(hasLearned) && !isBlueShared(run);
-    },
-    isLost: (run) => isBlueShared(run) || [...chosenValues(run)].some((value) => value !== "blue"),
-  },
-  4: {
-    isReached(run) {
-      const ballots = blockedBallots(run);
-      return ballots.size >= 3 && new Set([...ballots].map(ownerOf)).size === 2 && chosenValues(run).size === 0;
-    },
-    isLost: (run) => chosenValues(run).size > 0,
-  },
-  5: {
-    isReached(run) {
-      const promiseCount = (/** @type {Step} */ step) =>
-        nodeOf(step, "n2").disk.filter(({ text }) => text.startsWith("Promised")).length;
-      return run.length > 1 && promiseCount(run.at(-1)) < promiseCount(run.at(-2));
-    },
-    isLost: () => false,
-  },
-  6: { isReached: (run) => chosenValues(run).size > 1 && run.length <= 13, isLost: (run) => run.length >= 13 },
-  7: {
-    isReached(run) {
-      const crash = finalCrashOfN1(run);
-      const hasProposed = run
-        .slice(0, crash)
-        .some((step) => nodeOf(step, "n1").accepted.some((vote) => / blue in b\d+\.1$/.test(vote)));
-      const wasElected = (/** @type {string} */ node) =>
-        run.some((step, index) => {
-          const { leads } = nodeOf(step, node);
-          return index > crash && leads !== null && leads !== nodeOf(run[index - 1], node).leads;
-        });
-      const hasJustLearned = (/** @type {string} */ node) =>
-        run.findIndex((step) => knowsBlue(step, node)) === run.length - 1;
-      return hasProposed && ["n2", "n3"].some((node) => wasElected(node) && hasJustLearned(node)) && !isBlueShared(run);
-    },
-    isLost: (run) => isBlueShared(run) || ["n2", "n3"].every((node) => run.some((step) => knowsBlue(step, node))),
-  },
-  8: {
-    isReached(run) {
-      const { nodes, chosen } = run.at(-1).view;
-      const fastVotes = nodes
-        .flatMap(({ disk }) => disk.map(({ text }) => text))
-        .filter((text) => /^Accepted b0\.0 /.test(text));
-      return new Set(fastVotes).size > 1 && chosen.length > 0 && chosen.every(({ ballot }) => ballot !== "b0.0");
-    },
-    isLost: (run) => chosenValues(run).size > 0,
-  },
-};
 
 const N1_IS_ELECTED = "request n1 campaign; stabilize";
 const N1_ASKS_FOR_VOTES = "request n1 propose blue; deliver n1 n2 Prepare; deliver n2 n1 Promise";
@@ -133,6 +67,13 @@ const EXAMPLES = [
     "n1 crashes last",
     `${N1_IS_ELECTED}; request n1 propose blue; deliver n1 n2 Accept; request n2 campaign; stabilize; fire n2 Heartbeat;
      stabilize; crash n1`,
+  ],
+  [2, "open", "the node already knew blue", "request n1 propose blue; stabilize; crash n1; request n2 propose red"],
+  [
+    2,
+    "reached",
+    "the node has forgotten blue",
+    "request n1 propose blue; stabilize; crash n1; crash n2; restart n2; request n2 propose red; stabilize",
   ],
   [7, "open", "n1 is asked to propose before it leads", "request n1 propose blue"],
   [
@@ -187,9 +128,6 @@ const EXAMPLES = [
   ],
 ];
 
-/** The words with which advice refers to a control, by the word in `needs` that shows the control. */
-const CONTROL_WORDS = { restart: /restart/i, campaign: /to lead|elect/i, Retry: /retry/i, clock: /clock|timer/i };
-
 const TASKS = LESSONS.filter((lesson) => "solution" in lesson);
 /** @type {import("node:child_process").ChildProcess} */
 let program;
@@ -225,7 +163,7 @@ for (const task of TASKS) {
       const verdict = verdictOf(task, run);
       const script = scriptOf(task, run);
       assert.equal(verdict, expectedVerdict(task, run), script);
-      checkAdvice(task, run);
+      if (verdict === "open" && canArise(task, run)) advisedMove(task, run);
 
       seen.add(script);
       counts[verdict] += 1;
@@ -252,6 +190,14 @@ for (const task of TASKS) {
     }
 
     assert.ok(counts.reached >= 20 && counts.open >= 50, JSON.stringify(counts));
+
+    // The other tasks can't be lost or have a limit on their steps.
+    if (!task.checklist.lostBy) return;
+
+    const openRuns = [...runsByLevel]
+      .flatMap(([level, runs]) => (level.endsWith("met") ? runs : []))
+      .filter((run) => canArise(task, run));
+    for (let count = 0; count < RUNS_PER_TASK / 50; count += 1) await followAdvice(task, random.pick(openRuns));
   });
 }
 
@@ -259,6 +205,25 @@ for (const [number, expected, name, commands] of EXAMPLES) {
   test(`lesson ${number} is ${expected} if ${name}`, async () => {
     const task = LESSONS[number - 1];
     assert.equal(verdictOf(task, await play(task, commands.split(/;\s+/))), expected);
+  });
+}
+
+const N1_HAS_A_VOTE = `${N1_IS_ELECTED}; request n1 propose blue; deliver n1 n2 Accept`;
+for (const [number, commands, expected] of [
+  [2, `${N1_ASKS_FOR_VOTES}; deliver n1 n2 Accept; crash n1; crash n2`, "restart n2"],
+  [2, "request n1 propose blue; stabilize; crash n1", "crash n2"],
+  [5, "request n1 propose blue; sync n1; deliver n1 n2 Prepare; sync n2", "request n2 propose red"],
+  [7, "crash n1", "restart n1"],
+  [7, `${N1_HAS_A_VOTE}; crash n1; crash n3`, "restart n3"],
+  [
+    7,
+    `${N1_HAS_A_VOTE}; request n2 campaign; deliver n2 n3 Prepare; deliver n3 n2 Promise; crash n1`,
+    "request n2 campaign",
+  ],
+]) {
+  test(`lesson ${number} advises “${expected}” after “${commands}”`, async () => {
+    const task = LESSONS[number - 1];
+    assert.equal(advisedMove(task, await play(task, commands.split("; "))), expected);
   });
 }
 
@@ -294,94 +259,39 @@ function verdictOf(task, run) {
 }
 
 /**
- * Returns the verdict of the first step that settles the task.
+ * The random runs also crash nodes in the tasks that offer no crash, and therefore no restart.
  * @param {Task} task
  * @param {Step[]} run
  */
-function expectedVerdict(task, run) {
-  const { isReached, isLost } = STATEMENTS[lessonNumber(task)];
-  for (let length = 1; length <= run.length; length += 1) {
-    if (isReached(run.slice(0, length))) return "reached";
-    if (isLost(run.slice(0, length))) return "lost";
-  }
-  return "open";
+function canArise({ needs }, run) {
+  return needs.includes("crash") || run.at(-1).view.nodes.every((node) => node.up);
 }
 
 /**
- * Checks that the advice in an open task names only visible controls, and doesn't send the student back.
+ * Checks the advice in an open task, and returns the command that it suggests, if any.
  * @param {Task} task
  * @param {Step[]} run
  */
-function checkAdvice(task, run) {
-  const advice = task.checklist.conditions[progressOf(task, run).metCount]?.advise?.(run.at(-1).view) || "";
-  assert.doesNotMatch(advice, /back/i);
-  for (const [control, words] of Object.entries(CONTROL_WORDS)) {
-    if (!task.needs.split(" ").includes(control)) assert.doesNotMatch(advice, words);
+function advisedMove(task, run) {
+  const { view, guide } = run.at(-1);
+  const advice = advise(task.checklist, progressOf(task, run).metCount, { view, guide, at: run.length - 1 });
+  return checkAdvice(task, advice, view, guide.next !== null);
+}
+
+/**
+ * Checks that following the advice, or else "Next step", doesn't go round in circles, and that no node ignores it.
+ * @param {Task} task
+ * @param {Step[]} start
+ */
+async function followAdvice(task, start) {
+  for (let run = start; verdictOf(task, run) === "open"; ) {
+    assert.ok(run.length < start.length + MAX_ADVISED_STEPS, scriptOf(task, run));
+
+    const move = advisedMove(task, run);
+    run = await extend(task, run, move ?? run.at(-1).guide.next.command);
+    const hasActed = run.at(-1).view.effects.some((effect) => !effect.startsWith("output"));
+    assert.ok(hasActed || !move?.startsWith("request"), scriptOf(task, run));
   }
-}
-
-// ---- What the student sees ----
-
-/**
- * @param {Step} step
- * @param {string} name
- */
-function nodeOf({ view }, name) {
-  return view.nodes.find((node) => node.name === name);
-}
-
-/** @param {Step[]} run */
-function chosenValues(run) {
-  return new Set(run.at(-1).view.chosen.map(({ value }) => value));
-}
-
-/**
- * @param {Step} step
- * @param {string} node
- */
-function knowsBlue(step, node) {
-  return nodeOf(step, node).learned.some((entry) => entry.endsWith("blue"));
-}
-
-/** @param {Step[]} run */
-function isBlueShared(run) {
-  return run.some(({ command }) => /^request n[23] propose blue$/.test(command));
-}
-
-/**
- * Returns the index of the crash since which n1 has been down, or 0 if it is up.
- * @param {Step[]} run
- */
-function finalCrashOfN1(run) {
-  return (run.findLastIndex((step) => nodeOf(step, "n1").up) + 1) % run.length;
-}
-
-/**
- * Returns the ballots of n1 and n2 whose Accept reached a node that had promised a higher ballot of the other one.
- * @param {Step[]} run
- */
-function blockedBallots(run) {
-  const rank = (/** @type {string} */ ballot) => Number(ballot.slice(1));
-  const blocked = new Set();
-
-  for (const [index, step] of [...run.entries()].slice(1)) {
-    const isNew = ({ text }) => run[index - 1].view.messages.every((earlier) => earlier.text !== text);
-    // A node's Accept reaches the node itself as soon as it is sent.
-    const toSelf = step.view.messages.filter(isNew).map(({ from, text }) => ({ to: from, text }));
-
-    for (const { to, text } of [...step.view.moved.filter((message) => !message.is_lost), ...toSelf]) {
-      const [kind, ballot] = text.split(" ");
-      const [promised] = nodeOf(step, to).promised;
-      if (kind !== "Accept" || rank(promised) <= rank(ballot)) continue;
-      if ([ballot, promised].map(ownerOf).sort().join() === "1,2") blocked.add(ballot);
-    }
-  }
-  return blocked;
-}
-
-/** @param {string} ballot */
-function ownerOf(ballot) {
-  return ballot.split(".")[1];
 }
 
 // ---- Playing ----
@@ -434,10 +344,10 @@ async function extend(task, run, command) {
   const script = `${scriptOf(task, run)}${command}\n`;
   const sent = request(`${url}ask`, { method: "POST" }).end(JSON.stringify({ show: { script, held: [] } }));
   const [response] = await once(sent, "response");
-  const { view, problem } = await json(response);
+  const { view, guide, problem } = await json(response);
 
   assert.equal(problem, null, script);
-  return [...run, { command, view: { ...view, drawing: "" } }];
+  return [...run, { command, guide, view: { ...view, drawing: "" } }];
 }
 
 /**
@@ -446,22 +356,4 @@ async function extend(task, run, command) {
  */
 function scriptOf(task, run) {
   return task.script + run.map(({ command }) => `${command}\n`).join("");
-}
-
-/**
- * The Lehmer generator MINSTD.
- * @param {number} seed
- */
-function seededRandom(seed) {
-  let state = seed;
-  return {
-    /**
-     * @template T
-     * @param {T[]} items
-     */
-    pick(items) {
-      state = (state * 48271) % 2147483647;
-      return items[state % items.length];
-    },
-  };
 }

@@ -713,8 +713,6 @@ async function solve(page, from, to) {
     const { title, solution = "", requiresGuess } = lesson;
     await page.until(isInLesson(title));
     if ("questions" in lesson) await predict(page, lesson);
-    // A quiz turns on the automatic delivery of heartbeats, which would add steps.
-    else await page.value(`document.getElementById("quiet").checked = false`);
     for (const [step, command] of commandsOf(`\n\n${solution}`).entries()) {
       if (requiresGuess) await page.click("Yes");
       assert.ok(await page.value(`!${goal}.startsWith("✓")`), `${title}: the goal is reached only at the end`);
@@ -733,7 +731,6 @@ async function solve(page, from, to) {
   }
 }
 
-// These are two tests, because Chromium allows a page only 200 changes of its address in ten seconds.
 testPage("each of the lessons 1 to 8 can be solved, and leads to the next one", FIRST_LESSON, (page) =>
   solve(page, 0, 8),
 );
@@ -845,7 +842,7 @@ testPage("a task at a standstill names no hidden control", "#lesson-7", async (p
   assert.match(await page.value(visibleText), /elect n1 first/);
 
   await page.value(`document.getElementById("all").click()`);
-  assert.match(await page.value(hint), /run the clock/);
+  assert.doesNotMatch(await page.value(visibleText), /run the clock/i, "more panels don't bring more controls");
 });
 
 testPage("watching a solution doesn't finish the lesson", "#lesson-5", async (page) => {
@@ -1716,7 +1713,7 @@ test("every import fits on one line and renames nothing, as the bundlers require
 test("saved links keep their format", () => {
   const link = "#1:%23%201%20lines%0Async%0A";
   assert.equal(formatHash("sync\n", 1), link);
-  assert.deepEqual(parseHash(link), { script: "sync\n", at: 1, damage: null });
+  assert.deepEqual(parseHash(link), { script: "sync\n", at: 1, state: {}, damage: null });
 });
 
 testPage(

@@ -332,7 +332,100 @@ for (const [situation, script, node, expected] of [
   });
 }
 
+const HELD_COUNT = `document.querySelectorAll("#network .held").length`;
+
+testPage(
+  "a message that is held after an undo stays in flight, also for a link's recipient",
+  "#0:protocol%20basic%0Anodes%203%0Adisk%20at-once%0Aloopback%20at-once%0A",
+  async (page) => {
+    for (const name of [
+      "Ask n1 to propose blue",
+      "Next step",
+      "Back",
+      "Hold Prepare b1.1 from n1 to n2",
+      "Next step",
+    ]) {
+      await click(page, name);
+    }
+    assert.equal(await page.value(HELD_COUNT), 1);
+
+    await inPage(await page.value("location.href"), async (other) => {
+      for (const name of ["Back", "Run the clock"]) await click(other, name);
+      await passUntil(other, says("moments", "learns blue"));
+      await click(other, "Pause");
+      assert.equal(await other.value(HELD_COUNT), 1);
+    });
+  },
+);
+
+testPage("changed settings stay at the step where they were changed", PAUSED_CLUSTER, async (page) => {
+  for (const name of ["Next step", "Next step"]) await click(page, name);
+  await setSlider(page, "timeout", 400);
+
+  await click(page, "Back");
+  assert.match(await page.value(LINKED_SCRIPT), /# After step 5, the clock is set to timeout 400 ms/);
+  assert.equal(await page.value(SLIDERS), "150,15");
+
+  await click(page, "Next step");
+  assert.equal(await page.value(SLIDERS), "400,15");
+});
+
+const NOTED_RUN = `${PRESETS[0].script}crash n1\n# After step 3, the clock is set to timeout 400 ms, delay 40 ms.\n`;
+testPage("a saved link may change the settings before its last step", formatHash(NOTED_RUN, 3), async (page) => {
+  assert.equal(await page.value(`${text("where")} + ", " + ${SLIDERS}`), "3 of 4, 400,40");
+});
+
 // ---- Lessons ----
+
+testPage("a bookmark keeps the lesson", "#lesson-2", async (page) => {
+  await click(page, "Ask n1 to propose blue");
+  await inPage(await page.value("location.href"), async (other) => {
+    assert.ok(await other.value(`${says("goal", LESSONS[1].title)} && ${isAt(1)}`));
+  });
+});
+
+testPage("an edited address can't pass off another run as a lesson's", PAUSED_CLUSTER, async (page) => {
+  for (const json of [`{"lesson":3,"correctCount":1,"pick":"red"}`, `{"lesson":99,"holds":7,"time":-1}`, "{oops}"]) {
+    const link = `#3:${encodeURIComponent(`# 8 lines\n# state ${json}\n${PRESETS[0].script}`)}`;
+    await page.value(`location.hash = "${link}"`);
+    await reload(page);
+    assert.ok(await page.value(`document.getElementById("lesson").hidden && ${isAt(3)} && ${text("problem")} === ""`));
+  }
+});
+
+testPage("delivering the highlighted envelope of a quiz keeps the answer", "#lesson-3", async (page) => {
+  await click(page, "red");
+  await click(page, "Play");
+  while (!(await page.value(says("goal", "Goal reached")))) {
+    for (let count = 0; count < 2; count += 1) await page.value(`document.querySelector(".pile.next").click()`);
+    await settle(page);
+    assert.match(await page.value(text("goal")), /You picked “red”|Goal reached/);
+  }
+  assert.equal(await page.value(`document.getElementById("next").ariaDisabled`), "true");
+});
+
+testPage("a trial measures the crash with the student's settings, whatever they press", "#lesson-16", async (page) => {
+  await setSlider(page, "timeout", 400);
+  await setSlider(page, "delay", 20);
+  for (const name of ["400 to 940 ms", "noticing the crash", "Pause", "Back", "Run the clock"]) await click(page, name);
+
+  await passUntil(page, `/Goal reached|Your prediction/.test(${text("goal")})`);
+  assert.match(await page.value(text("goal")), /^✓ Goal reached.* down for [4-9]\d\d ms/);
+  assert.equal(await page.value(`document.getElementById("run").ariaDisabled`), "true");
+});
+
+testPage("a solution can only be watched, until the student tries the task", "#lesson-8", async (page) => {
+  const canPropose = async () => {
+    await selectNode(page, "n2");
+    return page.value(`document.querySelector('[data-key="Propose n2"]').checkVisibility()`);
+  };
+
+  for (const name of ["Show a solution", "Next step"]) await click(page, name);
+  assert.equal(await canPropose(), false);
+
+  await click(page, "Try it yourself");
+  assert.equal(await canPropose(), true);
+});
 
 testPage("Back and Forward move between lessons that start from the same run", "#lesson-1", async (page) => {
   await page.click("Lessons");
@@ -349,7 +442,7 @@ testPage("Back and Forward move between lessons that start from the same run", "
   assert.ok(await page.value(says("goal", LESSONS[1].title)));
 });
 
-testPage("lesson 1 stays finished across a reload, although the guess isn't stored", "#lesson-1", async (page) => {
+testPage("lesson 1 stays finished across a reload", "#lesson-1", async (page) => {
   await click(page, "Ask n1 to propose blue");
   await click(page, "Finish");
   await page.until(`document.querySelector("#question button") !== null && ${isAt(2)}`);

@@ -158,8 +158,8 @@ const FILES: &[(&str, &str, &str)] = files! {
         "clock.js" "cluster.js" "controls.js" "diagram.js" "dom.js" "envelopes.js" "goals.js" "guide.js" "history.js"
         "invariants.js" "keyboard.js" "layout.js" "lesson-menu.js" "lessons.js" "log-lessons.js" "main.js"
         "membership-lesson.js" "motion.js" "mouse.js" "new-run.js" "outcomes.js" "panels.js" "partition-lesson.js"
-        "presets.js" "program.js" "progress.js" "refusal.js" "ring.js" "run.js" "script.js" "search.js" "sharing.js"
-        "slots.js" "splitter.js" "steps.js" "storage.js" "task-goals.js" "task.js" "timeline.js" "tutor.js" "values.js"
+        "presets.js" "program.js" "refusal.js" "ring.js" "run.js" "script.js" "search.js" "sharing.js" "slots.js"
+        "splitter.js" "state.js" "steps.js" "storage.js" "task-goals.js" "task.js" "timeline.js" "tutor.js" "values.js"
         "view.js";
     "text/css": "style.css";
 };
