@@ -72,7 +72,9 @@ export class Clock {
     }
 
     byId("settings").addEventListener("input", () => {
-      if (!run.isAtEnd) return void run.take({ timing: this.timing });
+      // During a pause, this change must not overtake an earlier one that is still in the queue.
+      const mustQueue = !run.isAtEnd || (run.pendingRequests > 0 && !this.isRunning);
+      if (mustQueue) return void run.take({ timing: this.timing });
 
       run.timingChange = { timing: this.timing, position: Infinity };
       this.nextDue = 0;

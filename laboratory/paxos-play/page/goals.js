@@ -110,7 +110,7 @@ function possibleMove(command, { nodes, client }) {
 
   const isProposing = node.actions.some((action) => action.command === `fire ${name} Retry`);
   if (verb === "fire") return isProposing && `fire ${name}'s Retry timer`;
-  if (verb !== "request") return verb === "crash" && command;
+  if (verb === "crash") return client || !node.learned.length ? command : `${command}, so that it forgets the result`;
   if (request === "campaign") return `ask ${name} to lead`;
 
   const isReady = client ? node.leads !== null && !node.is_taking_over : !isProposing && node.learned.length === 0;

@@ -50,7 +50,6 @@ const VALUE_SURVIVES = {
       obstacle: (view) => blueIsStranded(view),
     },
   ],
-  // A crash makes a node forget what it has learned.
   moves: [...OTHERS_PROPOSE, "crash n2"],
   lostBy(event) {
     if (event.kind === "chosen" && event.value !== "blue") return `${event.value} is chosen, so blue never will be.`;
@@ -217,7 +216,7 @@ function blueIsStranded({ table, messages }, moves = ["restart n1"]) {
 function n2CannotPromise({ events, messages, nodes }) {
   const [, n2] = nodes;
   if (!n2.up) return { why: "n2 crashed without losing a promise.", moves: ["restart n2"] };
-  if (n2.learned.length > 0) return { why: "n2 knows the result, until a crash makes it forget.", moves: ["crash n2"] };
+  if (n2.learned.length > 0) return { why: "n2 no longer makes promises.", moves: ["crash n2"] };
 
   const isUnsent = nodes.some(({ waiting }) => waiting.some((text) => text.startsWith("Prepare")));
   const isInFlight = messages.some(({ to, text }) => to === "n2" && text.startsWith("Prepare"));

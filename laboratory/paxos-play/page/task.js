@@ -48,7 +48,11 @@ export function showTask(tutor, task, answer, guessResult) {
   const isWithheld = task.requiresGuess && !guessResult && !tutor.state.isCredited;
   const metCount = Math.min(progress.metCount, conditions.length - (isWithheld ? 1 : 0));
   const list = checklist(conditions, metCount);
-  const tryButton = button("Try it yourself", () => tutor.startLesson(task), "primary");
+  const tryButton = button(
+    "Try it yourself",
+    () => tutor.startLesson(task),
+    metCount < conditions.length ? "" : "primary",
+  );
 
   if (isSolution(answer) && metCount < conditions.length) {
     showBanner([heading], [list, tryButton, note("You are watching a solution. Step through it, or press Play.")]);

@@ -321,7 +321,7 @@ export class Tutor {
    * @param {Trial} trial
    */
   askPrediction({ predictions }) {
-    const { clock, redraw, run } = this.page;
+    const { clock, redraw, run, togglePlayback } = this.page;
     const index = this.state.predictions.length;
     const { text, picks } = predictions[index];
 
@@ -333,7 +333,7 @@ export class Tutor {
         focusQuestion();
       } else {
         byId("run").focus();
-        clock.start();
+        togglePlayback();
       }
     });
   }

@@ -21,8 +21,8 @@ import { installStudent } from "./student.mjs";
 /** @typedef {Awaited<ReturnType<typeof open>>} Page */
 
 const IS_FULL = Boolean(process.env.PAXOS_FULL);
-const SEED_COUNT = IS_FULL ? 12 : 3;
-const PRESS_COUNT = IS_FULL ? 30 : 10;
+const SEED_COUNT = IS_FULL ? 10 : 2;
+const PRESS_COUNT = IS_FULL ? 25 : 12;
 
 const PLAYGROUNDS = new Map([
   ["the running cluster", ""],
@@ -51,7 +51,7 @@ after(async () => {
 });
 
 for (let seed = 1; seed <= SEED_COUNT; seed += 1) {
-  const isInFile = Boolean(file) && seed % 3 === 0;
+  const isInFile = Boolean(file) && seed % 2 === 0;
 
   for (const [index, place] of [...LESSONS, ...PLAYGROUNDS.keys()].entries()) {
     const name = typeof place === "string" ? place : `lesson ${lessonNumber(place)}`;

@@ -106,7 +106,7 @@ export function checkAdvice(task, advice, view, hasNextStep) {
   if (runningCount <= view.nodes.length / 2) assert.match(advice, /no majority.*restart n\d/i);
   if (!hasNextStep && !task.requiresGuess) assert.match(advice, /You can|Go back/, "a dead end needs advice");
 
-  const [, verb, name, rest] = /\b(ask|fire|crash|restart) (n\d)([^.]*)/i.exec(advice) ?? [];
+  const [, verb, name, rest] = /\b(ask|fire|crash|restart) (n\d)([^.,]*)/i.exec(advice) ?? [];
   if (!verb) return null;
 
   const suffix = rest
