@@ -6,7 +6,7 @@ export class HistoryWriter {
   /** @type {number | undefined} Set while a save is scheduled. */
   timer;
 
-  /** @param {() => string | null} describe Returns the URL fragment, or `null` to leave the history alone. */
+  /** @param {(isPaused?: boolean) => string | null} describe Returns the fragment, or `null` to save nothing. */
   constructor(describe) {
     this.describe = describe;
 
@@ -17,11 +17,11 @@ export class HistoryWriter {
   }
 
   /** Overwrites the current entry. */
-  save() {
+  save(isPaused = false) {
     clearTimeout(this.timer);
     this.timer = undefined;
 
-    const hash = this.describe();
+    const hash = this.describe(isPaused);
     if (!hash) return;
 
     try {
@@ -44,7 +44,7 @@ export class HistoryWriter {
   push() {
     if (!this.describe()) return;
 
-    this.save();
+    this.save(true); // a running clock would leave this entry again as soon as the student returned to it
     try {
       history.pushState(null, "", location.href);
     } catch {

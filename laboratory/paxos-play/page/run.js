@@ -42,7 +42,7 @@ const SAVE_DELAY_PER_COMMAND_MS = 3;
 
 export class Run {
   program = new Program(() => this.catchUp());
-  history = new HistoryWriter(() => (this.answer && !this.destination ? this.hash : null));
+  history = new HistoryWriter((isPaused) => (this.answer && !this.destination ? this.hash(isPaused) : null));
 
   /** @type {Answer | null} The program's latest answer. */
   answer = null;
@@ -89,8 +89,9 @@ export class Run {
   }
 
   /** The URL fragment that restores all of the student's work on this run. */
-  get hash() {
-    return formatHash(this.script, this.answer?.at ?? 0, { ...this.state, ...this.page.clockState() });
+  hash(isPaused = false) {
+    const { isRunning, time } = this.page.clockState();
+    return formatHash(this.script, this.answer?.at ?? 0, { ...this.state, isRunning: isRunning && !isPaused, time });
   }
 
   /** The settings that were changed at the current position, if any. */

@@ -38,7 +38,7 @@ export function setUpSharing(run, dialog, { openRun, showMessage }) {
 
   byId("link").addEventListener("click", () => {
     const isLocal = location.protocol === "file:" || LOOPBACK_HOST.test(location.hostname);
-    void copy(new URL(run.hash, location.href).href, "The link", isLocal ? LOCAL_LINK_NOTE : "");
+    void copy(new URL(run.hash(), location.href).href, "The link", isLocal ? LOCAL_LINK_NOTE : "");
   });
 
   setUpFilePicker(openRun);

@@ -162,9 +162,7 @@ const COLLISION_RESOLVED = {
   moves: [N1_PROPOSES, ...OTHERS_PROPOSE, ...RETRIES],
   lostBy({ kind, value, ballot }) {
     if (kind !== "chosen") return false;
-    return ballot?.owner === null
-      ? `${value} is chosen in the fast ballot.`
-      : `${value} is chosen without a collision.`;
+    return `${value} is chosen ${ballot?.owner === null ? "in the fast ballot" : "without a collision"}.`;
   },
 };
 

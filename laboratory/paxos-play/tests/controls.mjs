@@ -163,7 +163,8 @@ function checkWorkIsKept({ area, name }, before, seen) {
 
   assert.equal(seen.work.title, before.work.title);
   const lesson = LESSONS.find(({ title }) => title === seen.work.title);
-  if (lesson && !lesson.solution) assert.equal(seen.work.question, before.work.question);
+  // The options that follow a trial's question depend on the settings.
+  if (lesson && !lesson.solution) assert.equal(seen.work.question.split("?")[0], before.work.question.split("?")[0]);
 }
 
 // ---- Independent statements ----

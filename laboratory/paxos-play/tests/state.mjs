@@ -11,6 +11,7 @@ import { after, before, test } from "node:test";
 import { pathToFileURL } from "node:url";
 
 import { formatHash } from "../page/address.js";
+import { BASIC_HEADER } from "../page/basic-lessons.js";
 import { LESSONS, commandsOf } from "../page/lessons.js";
 import { PRESETS } from "../page/presets.js";
 import { open, start } from "./browser.mjs";
@@ -336,7 +337,7 @@ const HELD_COUNT = `document.querySelectorAll("#network .held").length`;
 
 testPage(
   "a message that is held after an undo stays in flight, also for a link's recipient",
-  "#0:protocol%20basic%0Anodes%203%0Adisk%20at-once%0Aloopback%20at-once%0A",
+  formatHash(BASIC_HEADER, 0),
   async (page) => {
     for (const name of [
       "Ask n1 to propose blue",
@@ -369,6 +370,18 @@ testPage("changed settings stay at the step where they were changed", PAUSED_CLU
   await click(page, "Next step");
   assert.equal(await page.value(SLIDERS), "400,15");
 });
+
+const UNTIMED_RUN = `${BASIC_HEADER}\nrequest n1 propose blue\nstabilize\n`;
+testPage(
+  "the browser's Back returns to the steps that the clock replaced",
+  formatHash(UNTIMED_RUN, 1),
+  async (page) => {
+    await click(page, "Run the clock");
+    await page.value(`new Promise((resolve) => { addEventListener("popstate", resolve); history.back(); })`);
+    await settle(page);
+    assert.ok(await page.value(`!${IS_RUNNING} && ${text("where")} === "1 of 2"`));
+  },
+);
 
 const NOTED_RUN = `${PRESETS[0].script}crash n1\n# After step 3, the clock is set to timeout 400 ms, delay 40 ms.\n`;
 testPage("a saved link may change the settings before its last step", formatHash(NOTED_RUN, 3), async (page) => {
