@@ -204,7 +204,7 @@ impl<V: Value> Process for Replica<V> {
         match event {
             Event::Start => self.on_start(out),
             Event::Receive { from, message } if self.listens_to(from) && self.may_trust(from) => {
-                self.handle_message(from, message, out)
+                self.handle_message(from, message, out);
             }
             Event::Receive { from, message } => self.on_stranger(from, message, out),
             Event::Timeout(timer) => self.handle_timeout(timer, out),

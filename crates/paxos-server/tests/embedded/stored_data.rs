@@ -187,7 +187,7 @@ fn copy_stored(name: &str, destination: &Path) {
     fs::create_dir_all(destination).unwrap();
     for entry in fs::read_dir(stored_path(name)).unwrap().map(Result::unwrap) {
         // Nodes create private files, but git doesn't keep their mode.
-        write_private(&destination.join(entry.file_name()), fs::read(entry.path()).unwrap());
+        write_private(destination.join(entry.file_name()), fs::read(entry.path()).unwrap());
     }
 }
 
