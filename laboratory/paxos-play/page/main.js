@@ -63,7 +63,7 @@ const cluster = new Cluster(
     execute,
     reject: (reason) => showMessage(`Not possible now: ${reason}.`),
     isOffered: (command) => tutor.offers(command),
-    isHeld: (message) => holdKey(message) in run.holds,
+    isHeld: (message) => run.heldKeys().includes(holdKey(message)),
     toggleHold: (key) => void run.take({ toggledHold: key }),
   },
   () => clock.paint(),

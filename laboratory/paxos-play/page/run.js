@@ -2,8 +2,8 @@
 // a request to the program, whose answer the page then draws. If a request fails, nothing changes. The address
 // describes the run on display, although it can lag behind the commands that a running clock adds.
 //
-// Holding a message or changing a setting is a step like any other: it takes effect at its position, and replaces the
-// rest of the script. The recorded commands therefore never contradict it.
+// Holding or releasing a message, or changing a setting, is a step like any other: it takes effect at its position, and
+// replaces the rest of the script. The recorded commands therefore never contradict it.
 
 import { POSSIBLY_TRUNCATED, TRUNCATED, formatHash } from "./address.js";
 import { HistoryWriter } from "./history.js";
@@ -100,9 +100,15 @@ export class Run {
     return change && answer?.at === Math.min(change.position, answer?.commands.length ?? 0) ? change.timing : null;
   }
 
-  /** The holds that are in effect at the current position. */
-  get holds() {
-    return Object.fromEntries(Object.entries(this.state.holds).filter(([, since]) => since <= (this.answer?.at ?? 0)));
+  /** Returns the `holdKey` of each message whose last hold has no release. */
+  heldKeys(holds = this.holdsSoFar) {
+    return Object.keys(holds).filter((key) => holds[key]?.length % 2 === 1);
+  }
+
+  /** The record of holds up to the current position. An edited address may give something other than a list. */
+  get holdsSoFar() {
+    const isPast = (/** @type {number} */ position) => position <= (this.answer?.at ?? 0);
+    return Object.fromEntries(Object.entries(this.state.holds).map(([key, all]) => [key, [all].flat().filter(isPast)]));
   }
 
   get isAtEnd() {
@@ -166,21 +172,16 @@ export class Run {
    * @returns {Promise<boolean>} Whether the step was taken.
    */
   take({ command = "", toggledHold, timing }) {
-    let { holds } = this;
+    let holds = this.holdsSoFar;
     const buildRequest = () => {
       if (!this.answer) return null;
 
       // Delivering a held message by hand releases it.
       const { at, view } = this.answer;
       const delivered = view.messages.find(({ name }) => command.split("  #")[0] === `deliver ${name}`);
-      holds = this.holds;
-      if (delivered) delete holds[holdKey(delivered)];
-
-      if (toggledHold && toggledHold in holds) {
-        delete holds[toggledHold];
-      } else if (toggledHold) {
-        holds[toggledHold] = at;
-      }
+      holds = this.holdsSoFar;
+      if (delivered && this.heldKeys().includes(holdKey(delivered))) holds[holdKey(delivered)].push(at + 1);
+      if (toggledHold) holds[toggledHold] = [...(holds[toggledHold] ?? []), at];
 
       const body = this.requestBody(`${formatScript(this.answer, at)}${command}\n`, null, holds);
       return command !== "" && this.state.isQuiet && !this.isTimed ? { quiet: body } : { show: body };
@@ -198,7 +199,7 @@ export class Run {
    * @private
    */
   branch() {
-    const { holds, isAtEnd, pendingTiming: timing } = this;
+    const { holdsSoFar: holds, isAtEnd, pendingTiming: timing } = this;
     if (!isAtEnd) this.history.push();
 
     this.timingChange = timing && { timing, position: Infinity };
@@ -284,7 +285,7 @@ export class Run {
     // The clock schedules its own commands only after a tick has shown the settings at the end of the recorded ones.
     const remaining = replacement ?? previous.commands.slice(previous.at);
     const recorded = commandsDueBy(until ?? Infinity, remaining);
-    const held = Object.keys(this.holds);
+    const held = this.heldKeys();
     const tick = { at: previous.at, recorded, until: remaining.length === 0 ? until : null, timing, held };
     const result = await this.requestTick(tick);
     if (replacement || this.isAtEnd) this.branch();
@@ -400,7 +401,7 @@ export class Run {
    * @param {number | null} at A position, or `null` for the end.
    */
   requestBody(script, at, holds = this.state.holds) {
-    return { script, at, held: Object.keys(holds), window: this.windowId };
+    return { script, at, held: this.heldKeys(holds), window: this.windowId };
   }
 
   /**

@@ -16,7 +16,7 @@ export const INITIAL_STATE = {
   guess: "",
   /** Whether this run has earned its tick. It doesn't earn another, here or in the browser of a link's recipient. */
   isCredited: false,
-  /** @type {Record<string, number>} For the `holdKey` of each held message, the position at which it was held. */
+  /** @type {Record<string, number[]>} For a message's `holdKey`, the positions at which it was held and released. */
   holds: {},
   /** Whether heartbeats and their replies arrive automatically. */
   isQuiet: false,

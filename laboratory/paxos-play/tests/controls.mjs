@@ -276,14 +276,16 @@ async function checkTrial(trial, script, at, { goal, status, predictions }) {
   else assert.ok(goal.includes(`“${label}” was ${isRight ? "right" : "wrong"}`), goal);
 }
 
-/** Checks that the recorded steps don't deliver a message that is shown as held. */
+/** Checks that the recorded steps don't deliver a message that is shown as held, until the student ends its hold. */
 async function checkHolds({ link, work: { held } }) {
-  const { script, at } = parseHash(new URL(link).hash);
-  if (held.length === 0) return;
+  const { script, at, state } = parseHash(new URL(link).hash);
 
-  const { commands, view } = await show(script);
-  if (commands.slice(at).some((command) => /^(drop|cut|heal)/.test(command))) return;
+  for (const key of held) {
+    const end = state.holds[key.replace("hold ", "")].find((position) => position > at);
+    const { commands, view } = await show(script, end === undefined ? null : end - 1);
+    if (commands.slice(at).some((command) => /^(drop|cut|heal)/.test(command))) return;
 
-  const inFlight = view.messages.map(({ from, to, text }) => `hold ${from} ${to} ${text}`);
-  for (const key of held) assert.ok(inFlight.includes(key), `a later step delivers this message: ${key}`);
+    const inFlight = view.messages.map(({ from, to, text }) => `hold ${from} ${to} ${text}`);
+    assert.ok(inFlight.includes(key), `a later step delivers this message: ${key}`);
+  }
 }

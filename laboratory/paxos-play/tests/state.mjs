@@ -388,6 +388,24 @@ testPage("a saved link may change the settings before its last step", formatHash
   assert.equal(await page.value(`${text("where")} + ", " + ${SLIDERS}`), "3 of 4, 400,40");
 });
 
+testPage("going back to before the end of a hold restores it", formatHash(BASIC_HEADER, 0), async (page) => {
+  const prepare = "Prepare b1.1 from n1 to n2";
+  for (const name of ["Ask n1 to propose blue", `Hold ${prepare}`, "Next step", `Hold ${prepare}`])
+    await click(page, name);
+  assert.equal(await page.value(HELD_COUNT), 0);
+  await click(page, "Back");
+  assert.equal(await page.value(HELD_COUNT), 1, "after a release");
+
+  await page.value(`document.querySelector('#network [aria-label^="Deliver ${prepare}"]').click()`);
+  await click(page, "Back");
+  assert.equal(await page.value(HELD_COUNT), 1, "after a delivery by hand");
+
+  await click(page, "Run the clock");
+  await passUntil(page, says("moments", "learns blue"));
+  await click(page, "Pause");
+  assert.equal(await page.value(HELD_COUNT), 1);
+});
+
 // ---- Lessons ----
 
 testPage("a bookmark keeps the lesson", "#lesson-2", async (page) => {
