@@ -22,7 +22,7 @@ const CHOSEN_LABELS = ".decide.strong";
  */
 export function renderDiagram({ view, at }, revealedHeight, goTo) {
   const container = byId("paper");
-  byId("drawing").hidden = view.table === null;
+  byId("drawing").hidden = view.table === null || byId("back").hidden; // its controls go back too
   container.hidden = view.drawing === "";
   if (container.hidden) {
     byId("about-drawing").textContent = "The diagram isn't shown for timed runs of more than 1,000 steps.";

@@ -38,7 +38,7 @@ export function renderTimeline(view, goTo) {
   const isIdle = view.messages.length === 0 && view.time?.countdowns.length === 0;
 
   const history = [moments.at(-1), moments.map((moment) => moment.times), outages.at(-1), elections];
-  const fingerprint = JSON.stringify([history, status, isSafe, isIdle, hasClient]);
+  const fingerprint = JSON.stringify([history, status, isSafe, isIdle, hasClient, byId("back").hidden]);
   if (fingerprint === lastFingerprint) return;
   lastFingerprint = fingerprint;
 
@@ -110,12 +110,14 @@ function replaceKeepingPlace(list, items) {
  * @param {(position: number) => void} goTo
  */
 function momentItem({ at, step, kind, text, times, again: recurrences }, goTo) {
+  const canGoBack = !byId("back").hidden;
   const timeButton = el(
     "button",
     {
       type: "button",
       "data-key": `moment ${step} ${text}`,
-      "aria-label": `Go back to ${at} ms`,
+      "aria-label": canGoBack && `Go back to ${at} ms`,
+      disabled: !canGoBack,
       click: () => goTo(step),
     },
     `${at} ms`,

@@ -152,8 +152,7 @@ export class Tutor {
     byId("lesson").hidden = !lesson;
     byId("everything").hidden = !lesson;
     byId("by-hand").hidden = this.isReplay;
-    byId("next").hidden = isTrial;
-    byId("back").hidden = isTrial;
+    for (const id of ["next", "back"]) byId(id).hidden = isTrial;
     byId("settings").toggleAttribute("disabled", isTrial && this.state.predictions.length > 0);
 
     // The style sheet reads these attributes to decide what to hide.

@@ -592,6 +592,20 @@ testPage("the menu lists the lessons in the order of their numbers", "#lesson-1"
   );
 });
 
+testPage("no control goes back in a trial", "#lesson-16", async (page) => {
+  await setSlider(page, "timeout", 400);
+  for (const name of ["less than 400 ms", "noticing the crash", "Pause"]) await click(page, name);
+  const position = await page.value(text("where"));
+
+  await page.value(`document.querySelector("#moments li:last-child button").click()`);
+  await settle(page);
+  assert.equal(await page.value(`${text("where")} + ", " + ${SLIDERS}`), `${position}, 400,15`);
+
+  await page.value(`document.getElementById("all").click()`);
+  await settle(page);
+  assert.ok(await page.value(`["position", "paper"].every((id) => !document.getElementById(id).checkVisibility())`));
+});
+
 // ---- Mouse and keyboard ----
 
 testPage("a double click gives one answer", QUIZ_LINK, async (page) => {
