@@ -48,20 +48,18 @@ export function showTask(tutor, task, answer, guessResult) {
   const isWithheld = task.requiresGuess && !guessResult && !tutor.state.isCredited;
   const metCount = Math.min(progress.metCount, conditions.length - (isWithheld ? 1 : 0));
   const list = checklist(conditions, metCount);
-  const tryButton = button(
-    "Try it yourself",
-    () => tutor.startLesson(task),
-    metCount < conditions.length ? "" : "primary",
-  );
+  const isOpen = metCount < conditions.length;
+  const tryButton = button("Try it yourself", () => tutor.startLesson(task), isOpen ? "" : "primary");
 
-  if (isSolution(answer) && metCount < conditions.length) {
-    showBanner([heading], [list, tryButton, note("You are watching a solution. Step through it, or press Play.")]);
+  if (isSolution(answer) && isOpen) {
+    const advice = answer.guide.next ? "Step through it, or press Play." : adviseOnGuess(guessResult);
+    showBanner([heading], [list, tryButton, note(`You are watching a solution. ${advice}`)]);
   } else if (isSolution(answer)) {
     const headline = "The solution has reached the goal. To finish the lesson, reach it yourself.";
     showBanner([headline, task.rule], [list, tryButton]);
   } else if (progress.loss !== null) {
     showBanner([heading, `✗ ${progress.loss} Go back and take a different step.`], [list], "wrong");
-  } else if (metCount < conditions.length) {
+  } else if (isOpen) {
     const advice = task.requiresGuess ? adviseOnGuess(guessResult) : advise(task.checklist, metCount, answer);
     showBanner([heading], advice ? [list, note(advice)] : [list]);
   } else {

@@ -218,6 +218,7 @@ async function checkTask(task, script, at, { work: { goal, footer }, hasNextStep
 
   let verdict = /Goal reached|has reached the goal/.test(goal) ? "reached" : "open";
   if (goal.includes("✗")) verdict = "lost";
+  if (/Step through|press Play/.test(footer)) assert.ok(hasNextStep, footer);
   if (verdict === "open" && !isSolution) checkAdvice(task, footer, run.at(-1).view, hasNextStep);
 
   // The statements of the single-decree goals can't tell the order of what happens within one step.

@@ -606,6 +606,14 @@ testPage("no control goes back in a trial", "#lesson-16", async (page) => {
   assert.ok(await page.value(`["position", "paper"].every((id) => !document.getElementById(id).checkVisibility())`));
 });
 
+testPage("the solution of lesson 1 ends by asking for the guess", "#lesson-1", async (page) => {
+  for (const name of ["Show a solution", ...Array(4).fill("Next step")]) await click(page, name);
+  assert.match(await page.value(text("after")), /Answer the question/);
+
+  await click(page, "Yes");
+  assert.ok(await page.value(says("goal", "The solution has reached the goal")));
+});
+
 // ---- Mouse and keyboard ----
 
 testPage("a double click gives one answer", QUIZ_LINK, async (page) => {
