@@ -40,7 +40,10 @@ const presetMenu = selectById("clusters");
 const run = new Run({
   onAnswer: render,
   onProblem: showMessage,
-  onOpen: (time) => clock.reset(time),
+  onOpen(time) {
+    stopPlayback(); // the student may have started the old run again while this one was opening
+    clock.reset(time);
+  },
   clockState: () => ({ isRunning: clock.isRunning, time: Math.floor(clock.now) }),
 });
 const splitter = new Splitter(executeWithClock);

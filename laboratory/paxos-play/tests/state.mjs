@@ -614,6 +614,16 @@ testPage("the solution of lesson 1 ends by asking for the guess", "#lesson-1", a
   assert.ok(await page.value(says("goal", "The solution has reached the goal")));
 });
 
+testPage(
+  "starting the old run's clock doesn't start that of a lesson that is opening",
+  PAUSED_CLUSTER,
+  async (page) => {
+    await page.value(`for (const id of ["first", "run"]) document.getElementById(id).click()`);
+    await settle(page);
+    assert.ok(await page.value(`${says("goal", LESSONS[0].title)} && !${IS_RUNNING}`));
+  },
+);
+
 // ---- Mouse and keyboard ----
 
 testPage("a double click gives one answer", QUIZ_LINK, async (page) => {
