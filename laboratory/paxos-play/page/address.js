@@ -55,7 +55,8 @@ export function parseHash(hash) {
   // Drop a partial last line, which could be a different command: `cut n1 n2` might have become `cut n1`.
   const completeScript = completeLines.slice(comment.length);
   if (text === null || (hasLineCount && countLines(completeScript) < Number(lineCount))) {
-    return { script: completeScript, at, state, damage: TRUNCATED };
+    const reset = { time: 0, isRunning: false, guess: "", holds: {} }; // these may describe the missing steps
+    return { script: completeScript, at, state: { ...state, ...reset }, damage: TRUNCATED };
   }
 
   // Older links have no line count, but their scripts always end with a newline.

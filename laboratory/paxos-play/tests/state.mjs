@@ -406,6 +406,12 @@ testPage("going back to before the end of a hold restores it", formatHash(BASIC_
   assert.equal(await page.value(HELD_COUNT), 1);
 });
 
+const LONGER_RUN = formatHash(`${PRESETS[0].script}crash n1  # at 900 ms\n`, 4, { isRunning: true, time: 950 });
+testPage("a truncated link opens paused, at the time of its last step", LONGER_RUN.slice(0, -9), async (page) => {
+  assert.ok(await page.value(says("problem", "was cut short")));
+  assert.equal(await page.value(`${text("run")} + ", " + ${text("time")}`), "Run the clock, 0 ms");
+});
+
 // ---- Lessons ----
 
 testPage("a bookmark keeps the lesson", "#lesson-2", async (page) => {
