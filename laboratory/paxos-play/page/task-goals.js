@@ -89,6 +89,7 @@ const PROMISE_LOST = {
     {
       text: "n2 crashes and loses the promise",
       isMetBy: ({ kind, node }) => kind === "lost_promise" && node === "n2",
+      obstacle: () => ({ why: "n2's promise isn't on its disk yet.", moves: ["crash n2"] }),
     },
   ],
   moves: [N1_PROPOSES, ...OTHERS_PROPOSE, "crash n1"],

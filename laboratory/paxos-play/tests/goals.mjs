@@ -191,8 +191,8 @@ for (const task of TASKS) {
 
     assert.ok(counts.reached >= 20 && counts.open >= 50, JSON.stringify(counts));
 
-    // The other tasks can't be lost or have a limit on their steps.
-    if (!task.checklist.lostBy) return;
+    // This task only advises the student to answer its question.
+    if (task.requiresGuess) return;
 
     const openRuns = [...runsByLevel]
       .flatMap(([level, runs]) => (level.endsWith("met") ? runs : []))
