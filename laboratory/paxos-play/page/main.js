@@ -258,8 +258,6 @@ function pauseOrStep(step) {
 }
 
 function finishRun() {
-  if (run.isTimed) return;
-
   stopPlayback();
   void (tutor.isReplay ? run.goTo(run.answer?.commands.length ?? 0) : run.finish());
 }

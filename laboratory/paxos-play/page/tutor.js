@@ -151,6 +151,7 @@ export class Tutor {
 
     byId("lesson").hidden = !lesson;
     byId("everything").hidden = !lesson;
+    byId("finish").hidden = this.page.run.isTimed || lesson?.needs.includes("finish") === false;
     byId("by-hand").hidden = this.isReplay;
     for (const id of ["next", "back"]) byId(id).hidden = isTrial;
     byId("settings").toggleAttribute("disabled", isTrial && this.state.predictions.length > 0);

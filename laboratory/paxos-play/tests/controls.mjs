@@ -221,8 +221,8 @@ async function checkTask(task, script, at, { work: { goal, footer }, hasNextStep
   if (/Step through|press Play/.test(footer)) assert.ok(hasNextStep, footer);
   if (verdict === "open" && !isSolution) checkAdvice(task, footer, run.at(-1).view, hasNextStep);
 
-  // The statements of the single-decree goals can't tell the order of what happens within one step.
-  const isTooCoarse = commands.includes("stabilize") && !task.script.includes("multi");
+  // The statement of lesson 8 can't tell the order of what happens within one press of Finish.
+  const isTooCoarse = commands.includes("stabilize") && lessonNumber(task) === 8;
   const isWithheld = task.requiresGuess && verdict === "open";
   if (!isTooCoarse && !isWithheld) assert.equal(verdict, expectedVerdict(task, run), script);
 }

@@ -119,7 +119,7 @@ testPage("a value is chosen with the mouse", FIRST_LESSON, async (page) => {
   assert.match(await page.value(verdict), /^Right: yes. n1(,| and) n2.* voted for blue in b1.1. That is a quorum/);
 });
 
-testPage("a value is chosen with the keyboard, also after a step back", FIRST_LESSON, async (page) => {
+testPage("a value is chosen with the keyboard, also after a step back", hash(BASIC_HEADER), async (page) => {
   for (const [key, step] of /** @type {[string, number][]} */ ([
     ["ArrowRight", 1],
     ["ArrowRight", 2],
@@ -848,8 +848,10 @@ testPage("a task at a standstill names no hidden control", "#lesson-7", async (p
 testPage("watching a solution doesn't finish the lesson", "#lesson-5", async (page) => {
   await page.click("Show a solution");
   await page.until(`document.getElementById("where").textContent === "0 of 4"`);
-  await page.press("Shift+ArrowDown");
-  await page.until(isAt(4));
+  for (const step of [1, 2, 3, 4]) {
+    await page.press("ArrowRight");
+    await page.until(isAt(step));
+  }
   assert.match(await page.value(goal), /^The solution has reached the goal/);
 
   await page.leave("location.reload()");

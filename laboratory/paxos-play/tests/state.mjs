@@ -630,6 +630,14 @@ testPage(
   },
 );
 
+testPage("neither more panels nor a key bring Finish to a lesson without it", "#lesson-2", async (page) => {
+  await click(page, "Ask n1 to propose blue");
+  await page.value(`document.getElementById("all").click()`);
+  await page.press("Shift+ArrowDown");
+  await settle(page);
+  assert.ok(await page.value(`${isAt(1)} && !document.getElementById("finish").checkVisibility()`));
+});
+
 // ---- Mouse and keyboard ----
 
 testPage("a double click gives one answer", QUIZ_LINK, async (page) => {
