@@ -23,6 +23,9 @@ import { installStudent } from "./student.mjs";
 const IS_FULL = Boolean(process.env.PAXOS_FULL);
 const SEED_COUNT = IS_FULL ? 10 : 2;
 const PRESS_COUNT = IS_FULL ? 25 : 12;
+const MAX_PRESSES_TO_VERDICT = 40;
+
+const TRIAL_VERDICT = /Goal reached|Your prediction/;
 
 const PLAYGROUNDS = new Map([
   ["the running cluster", ""],
@@ -98,9 +101,11 @@ async function walk(base, hash, random) {
 
   try {
     let seen = await page.value("look()");
-    for (let count = 0; count < PRESS_COUNT; count += 1) {
+    for (let count = 0; count < PRESS_COUNT || isInOpenTrial(seen); count += 1) {
+      assert.ok(count < PRESS_COUNT + MAX_PRESSES_TO_VERDICT, "the trial never gives its verdict");
+
       const before = seen;
-      const control = random.pick(random.pick(before.controls));
+      const control = random.pick(count < PRESS_COUNT ? random.pick(before.controls) : controlsTowardsVerdict(before));
       presses.push(control.name);
       entries.set(await entryId(page), before);
 
@@ -119,6 +124,20 @@ async function walk(base, hash, random) {
   } finally {
     await page.close();
   }
+}
+
+/** Random presses seldom finish a trial, so a walk goes on until it has a verdict to check. */
+function isInOpenTrial({ work: { title, goal } }) {
+  return LESSONS.some((lesson) => lesson.title === title && lesson.predictions) && !TRIAL_VERDICT.test(goal);
+}
+
+function controlsTowardsVerdict({ controls, work }) {
+  // The clock waits while a panel is open.
+  const closeButtons = controls.flat().filter(({ name }) => name === "Close the controls");
+  if (closeButtons.length > 0) return closeButtons;
+
+  const wanted = work.isRunning ? "wait" : "run";
+  return controls.flat().filter(({ area, name }) => (work.question ? area === "#question" : name === wanted));
 }
 
 /** Returns the ID of an entry in the browser's history, or `null` if the page has no entry at that offset. */
@@ -257,24 +276,40 @@ async function checkTrial(trial, script, at, { goal, status, predictions }) {
   const commands = commandsOf(script);
   assert.deepEqual(commands.slice(0, setup.length), setup, "the lesson didn't ask about this run");
   assert.doesNotMatch(commands.slice(setup.length + 1).join("\n"), /timeout|^(crash|restart|cut)/m);
-  if (!/Goal reached|Your prediction/.test(goal)) return;
-
-  const { timing, outages, elections } = (await show(script, at)).view.time;
-  const outage = (outages[0].ended ?? Infinity) - outages[0].since;
+  if (!TRIAL_VERDICT.test(goal)) return;
   if (goal.includes("still down")) assert.doesNotMatch(status, /is up/);
 
-  const [label] = predictions;
-  let isRight = label === (["none", "one"][elections] ?? "several");
-  let isSuitable = timing.timeout < 2 * timing.delay;
-  if (lessonNumber(trial) === 16) {
-    const [first, second] = label.match(/\d+/g).map(Number);
-    isRight =
-      { less: outage < first, more: outage > first }[label.slice(0, 4)] ?? (first <= outage && outage <= second);
-    isSuitable = timing.timeout > 4 * timing.delay;
-  }
+  const judge = lessonNumber(trial) === 16 ? judgeOutage : judgeShortTimeout;
+  const { results, isSuitable } = judge(predictions, (await show(script, at)).view);
+  const earnsTick = isSuitable && results.every(Boolean);
+  assert.equal(goal.startsWith("✓"), earnsTick, goal);
+  if (earnsTick) return;
 
-  if (goal.startsWith("✓")) assert.ok(isRight && isSuitable, goal);
-  else assert.ok(goal.includes(`“${label}” was ${isRight ? "right" : "wrong"}`), goal);
+  for (const [index, isRight] of results.entries()) {
+    assert.ok(goal.includes(`“${predictions[index]}” was ${isRight ? "right" : "wrong"}`), goal);
+  }
+}
+
+function judgeOutage([range, stage], { time: { timing, outages } }) {
+  const [{ since, noticed, elected, ended }] = outages;
+  const outage = (ended ?? Infinity) - since;
+  const [first, second] = range.match(/\d+/g).map(Number);
+  const isInRange =
+    { less: outage < first, more: outage > first }[range.slice(0, 4)] ?? (first <= outage && outage <= second);
+
+  const stages = [
+    ["noticing the crash", noticed - since],
+    ["the election", ended === null ? Infinity : elected - noticed],
+    ["the next command", ended - elected],
+  ];
+  const [[longest]] = stages.sort(([, a], [, b]) => b - a);
+  return { results: [isInRange, stage === longest], isSuitable: timing.timeout > 4 * timing.delay };
+}
+
+function judgeShortTimeout([count, twoValues], { time: { timing, elections } }) {
+  // These nodes have no bug, so they never choose two values.
+  const results = [count === (["none", "one"][elections] ?? "several"), twoValues === "no"];
+  return { results, isSuitable: timing.timeout < 2 * timing.delay };
 }
 
 /** Checks that the recorded steps don't deliver a message that is shown as held, until the student ends its hold. */
