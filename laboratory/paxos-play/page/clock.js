@@ -50,6 +50,7 @@ export class Clock {
   /** @type {number | null} `null` until a run that has just opened is shown. */
   lastPosition = null;
   frameRequest = 0;
+  chosenTiming = this.timing;
 
   /**
    * @param {Run} run
@@ -72,9 +73,10 @@ export class Clock {
     }
 
     byId("settings").addEventListener("input", () => {
-      // During a pause, this change must not overtake an earlier one that is still in the queue.
+      // A queued change takes the latest settings when its turn comes, so that it can't undo a later change.
+      this.chosenTiming = this.timing;
       const mustQueue = !run.isAtEnd || (run.pendingRequests > 0 && !this.isRunning);
-      if (mustQueue) return void run.take({ timing: this.timing });
+      if (mustQueue) return void run.take({ getTiming: () => this.chosenTiming });
 
       run.timingChange = { timing: this.timing, position: Infinity };
       this.nextDue = 0;

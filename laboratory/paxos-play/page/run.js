@@ -168,10 +168,10 @@ export class Run {
 
   /**
    * Takes a step at the current position.
-   * @param {{ command?: string, toggledHold?: string, timing?: Timing }} step `toggledHold` is a `holdKey`.
+   * @param {{ command?: string, toggledHold?: string, getTiming?: () => Timing }} step `toggledHold` is a `holdKey`.
    * @returns {Promise<boolean>} Whether the step was taken.
    */
-  take({ command = "", toggledHold, timing }) {
+  take({ command = "", toggledHold, getTiming }) {
     let holds = this.holdsSoFar;
     const buildRequest = () => {
       if (!this.answer) return null;
@@ -188,7 +188,7 @@ export class Run {
     };
     const onSuccess = () => {
       this.branch();
-      if (timing) this.timingChange = { timing, position: Infinity };
+      if (getTiming) this.timingChange = { timing: getTiming(), position: Infinity };
       return { holds };
     };
     return this.send(buildRequest, { discardOnProblem: true, onSuccess });

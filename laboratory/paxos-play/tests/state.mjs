@@ -412,6 +412,27 @@ testPage("a truncated link opens paused, at the time of its last step", LONGER_R
   assert.equal(await page.value(`${text("run")} + ", " + ${text("time")}`), "Run the clock, 0 ms");
 });
 
+test("a slider that is dragged while old steps replay keeps its last value", () =>
+  inPage(url + formatHash(`${PRESETS[0].script}crash n1  # at 900 ms\n`, 3), async (page) => {
+    await click(page, "Run the clock");
+
+    // The last move comes between the answers to the first two.
+    await page.value(`{
+      const slider = document.getElementById("timeout");
+      const move = (value) => Object.assign(slider, { value }).dispatchEvent(new Event("input", { bubbles: true }));
+      const send = fetch;
+      let count = 0;
+      globalThis.fetch = (...request) => {
+        count += 1;
+        if (count === 2) move(400);
+        return send(...request);
+      };
+      [300, 350].forEach(move);
+    }`);
+    await settle(page);
+    assert.equal(await page.value(SLIDERS), "400,15");
+  }));
+
 // ---- Lessons ----
 
 testPage("a bookmark keeps the lesson", "#lesson-2", async (page) => {
