@@ -225,7 +225,7 @@ function n2CannotPromise({ events, messages, nodes }) {
 
 /** @param {View} view */
 function n1IsNotLeader(view) {
-  const why = "Only a leader can propose, so elect n1 first.";
+  const why = "n1 isn't the leader, so it can't propose.";
   return !isLeader(view.nodes[0]) && !isElecting(view) && { why, moves: [N1_CAMPAIGNS] };
 }
 

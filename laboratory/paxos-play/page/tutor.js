@@ -95,9 +95,14 @@ export class Tutor {
    * @returns {Guide}
    */
   guide({ guide, view, at }) {
-    if (!this.lesson) return guide;
+    const { lesson } = this;
+    if (!lesson) return guide;
 
+    // The program suggests a request for whichever node leads, but a task's goal may need another leader.
     const { isTimed, isAtEnd } = this.page.run;
+    const request = isAtEnd && at > 0 && guide.next?.command.startsWith("request") && guide.next.command;
+    if (request && "solution" in lesson && !lesson.solution.includes(request)) return { next: null, hint: "" };
+
     if (!this.isReplay) return guide.next ? guide : { next: null, hint: guide.hint.replace(IDLE_INVITATIONS, "") };
     if (!isTimed && !isAtEnd) return { ...guide, hint: guide.hint.replace(STEP_INVITATIONS, "") };
 

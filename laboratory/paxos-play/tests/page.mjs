@@ -839,7 +839,7 @@ testPage("a task says to go back only once it is lost", "#lesson-2", async (page
 testPage("a task at a standstill names no hidden control", "#lesson-7", async (page) => {
   await takeSteps(page, ["request n1 propose blue"]);
   assert.doesNotMatch(await page.value(visibleText), /run the clock|go back/i);
-  assert.match(await page.value(visibleText), /elect n1 first/);
+  assert.match(await page.value(visibleText), /n1 isn't the leader.*ask n1 to lead/);
 
   await page.value(`document.getElementById("all").click()`);
   assert.doesNotMatch(await page.value(visibleText), /run the clock/i, "more panels don't bring more controls");

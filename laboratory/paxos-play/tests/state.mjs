@@ -659,6 +659,18 @@ testPage("neither more panels nor a key bring Finish to a lesson without it", "#
   assert.ok(await page.value(`${isAt(1)} && !document.getElementById("finish").checkVisibility()`));
 });
 
+testPage("the main button doesn't contradict a task's advice", "#lesson-7", async (page) => {
+  assert.equal(await page.value(text("next")), "Ask n1 to lead");
+  for (const name of ["Ask n1 to lead", "Finish"]) await click(page, name);
+
+  await selectNode(page, "n2");
+  await page.value(`document.querySelector('#selected [data-key$="n2"][data-key*="ead"]').click()`);
+  await settle(page);
+  await click(page, "Finish");
+  assert.match(await page.value(text("after")), /✓ n1 is elected.*n1 isn't the leader.*ask n1 to lead/);
+  assert.doesNotMatch(await page.value(text("next")), /Ask n2/);
+});
+
 // ---- Mouse and keyboard ----
 
 testPage("a double click gives one answer", QUIZ_LINK, async (page) => {
