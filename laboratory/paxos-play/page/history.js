@@ -10,10 +10,8 @@ export class HistoryWriter {
   constructor(describe) {
     this.describe = describe;
 
-    // The student may be about to copy the address.
-    addEventListener("blur", () => {
-      if (this.timer !== undefined) this.save();
-    });
+    // The student may be about to copy the address, and the time moves on even if no save is scheduled.
+    addEventListener("blur", () => this.save());
   }
 
   /** Overwrites the current entry. */
