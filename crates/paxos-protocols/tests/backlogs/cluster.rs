@@ -177,9 +177,28 @@ impl<P: LogReplica> Cluster<P> {
         for id in nodes.iter() {
             cluster.start(id);
         }
+        cluster.exchange_hellos();
         cluster.request(N1, Request::Campaign);
         cluster.run_for(500 + 37 * seed); // the seed also varies the time at which the test starts
         cluster
+    }
+
+    /// Lets the new nodes confirm each other's settings in their first tick, outside the simulated network. These tests
+    /// measure an established cluster, and `misconfigured` tests the exchange itself.
+    fn exchange_hellos(&mut self) {
+        let is_hello = |(_, message): &mut (NodeId, P::Message)| format!("{message:?}").starts_with("Hello");
+        for _ in ["request", "reply"] {
+            let mut hellos = Vec::new();
+            for (id, driver) in &mut self.running {
+                let machine = self.machines.get_mut(id).unwrap();
+                let Ok(_) = driver.tick(Duration::from_millis(1), machine);
+                hellos.extend(machine.outbox.extract_if(.., is_hello).map(|(to, hello)| (*id, to, hello)));
+            }
+
+            for (from, to, hello) in hellos {
+                self.running.get_mut(&to).unwrap().receive(from, hello);
+            }
+        }
     }
 
     /// Starts or restarts a node from its records.
