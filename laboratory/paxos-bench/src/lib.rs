@@ -78,6 +78,7 @@ mod backend;
 mod scenario;
 
 mod input;
+mod overrides;
 mod question;
 
 mod results;
@@ -134,6 +135,7 @@ pub use machine::Machine;
 pub use network::{Network, Region};
 pub use options::format_option;
 pub use outcome::{Did, Operation, Outcome, Return, Storage, Traffic, Verdict};
+pub use overrides::Question;
 pub use own::OwnLog;
 pub use ownership::{check_replaceable, check_report_directory};
 pub use paths::{PATHS, Unit};
@@ -143,7 +145,6 @@ pub use paxos_process as process;
 pub use paxos_quorums as quorums;
 pub use place::{Placement, RoundTrips, Selection, placement_figure, placements};
 pub use program::{compare_as_asked, compare_with};
-pub use question::Question;
 pub use real::Processes;
 pub use report::report;
 pub use results::{Measured, Missing, Results};

@@ -26,8 +26,8 @@ pub struct Machine {
 }
 
 impl Machine {
-    /// Calibrates a model from runs of `contender` that were measured on `cores` CPU cores. At least one run must have a
-    /// single client. The others should have many clients, and cover both small and large values. Every run must have
+    /// Calibrates a model from runs of `contender` that were measured on `cores` CPU cores. At least one run must have
+    /// a single client. The others should have many clients, and cover both small and large values. Every run must have
     /// received responses.
     ///
     /// # Panics

@@ -13,17 +13,9 @@ use serde_json::Value;
 
 use self::names::{OverriddenPoint, differing_fields, name_by_settings};
 use crate::{
-    Backend, Cell, Effort, Flaw, Scenario, Setting, Time, change::key_of, leader::BEST_LEADER, window::ExplicitSettings,
+    Backend, Cell, Effort, Flaw, Question, Scenario, Setting, Time, change::key_of, leader::BEST_LEADER,
+    window::ExplicitSettings,
 };
-
-/// A user's overrides to a scenario.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Question {
-    /// The key and the values of each overridden setting.
-    pub(crate) changes: Vec<(String, Vec<String>)>,
-    /// The file name and contents of a fault schedule.
-    pub(crate) schedule: Option<(String, String)>,
-}
 
 impl Question {
     /// Parses overrides such as `batch=16` or, with several values, `pipeline=1,4,16`. `schedule` is the name and

@@ -24,8 +24,14 @@ use crate::{
     node::{recording, settings::Settings},
     options::advice::with_old_copy_advice,
     start::{
-        discovery::PeerDiscovery, facts, host::Host, leader::LeaderClient, log::OpenLog, refusal::refusal_error,
-        restore::restore_from_backup, run::start_recovery,
+        discovery::PeerDiscovery,
+        facts,
+        host::Host,
+        leader::LeaderClient,
+        log::OpenLog,
+        refusal::refusal_error,
+        restore::restore_from_backup,
+        run::{NODE_TUNING, start_recovery},
     },
 };
 
@@ -65,9 +71,6 @@ impl Host {
         lifecycle.run(&make_process).map_err(|error| lifecycle.explain_error(error))
     }
 }
-
-/// The optimisations that a real node enables. Its `Monitor` measures each node's lag before a membership change.
-pub(super) const NODE_TUNING: Tuning = Tuning::SHIPPED.with_measured_lag();
 
 /// The protocol catalogue calls this visitor with the store for the selected protocol.
 impl Visitor<String> for Host {

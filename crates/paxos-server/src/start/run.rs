@@ -10,7 +10,7 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use paxos_catalogue::{StoreNode, options_for};
+use paxos_catalogue::{StoreNode, Tuning, options_for};
 use paxos_host::readiness::ReadinessMeter;
 use paxos_host::start::{RunOutcome, RunPlan};
 use paxos_kv::{AfterSlot, Program, members::Configuration};
@@ -214,7 +214,7 @@ fn with_recording(
     // List the options that a replay needs. An enabled flag has the value 1.
     let flags = [("thrifty", settings.config.thrifty), ("leases", settings.config.leases)];
     let options = flags.into_iter().filter(|(_, is_set)| *is_set).map(|(name, _)| (name.to_owned(), 1));
-    let options = options.chain(options_for(settings.protocol.script_name(), super::lifecycle::NODE_TUNING));
+    let options = options.chain(options_for(settings.protocol.script_name(), NODE_TUNING));
     let pipeline = ("pipeline".to_owned(), settings.process_options().store.pipeline as u64);
     let includes_pipeline =
         settings.protocol == Protocol::Epaxos || (settings.protocol.has_log() && settings.config.pipeline.is_some());
@@ -223,3 +223,6 @@ fn with_recording(
     let header = (settings.protocol.script_name(), settings.quorums, options.collect());
     RecordingObserver::appending_to(file, header, settings, record_count, owner.clone(), inner).map_err(NodeError::disk)
 }
+
+/// The optimisations that a real node enables. Its `Monitor` measures each node's lag before a membership change.
+pub(super) const NODE_TUNING: Tuning = Tuning::SHIPPED.with_measured_lag();
