@@ -44,7 +44,7 @@ pub(crate) struct Settings {
     /// Used to check that the custom state machine, if there is one, gives the log the same results as before.
     pub(crate) digest_functions: Option<crate::backup::state_digest::DigestFunctions>,
     pub(crate) id: NodeId,
-    /// The absolute path of the data directory. Whoever reads a node's messages may not know its working directory,
+    /// The absolute path of the data directory. An operator who reads a message may not know the working directory,
     /// which a service manager or a script has chosen.
     pub(crate) data_dir: PathBuf,
     pub(crate) cluster: String,
