@@ -62,14 +62,14 @@ pub struct Acceptor<V> {
     votes: SharedSlots<Vote<Entry<V>>>,
     /// True while the acceptor is recovering from data loss. It doesn't reply to anything during that time, because any
     /// reply could break a promise that it no longer remembers.
-    mute: bool,
+    is_recovering: bool,
 }
 
 impl<V: Value> Acceptor<V> {
     /// Creates an acceptor that hasn't promised or voted. After a restart, replay its records before using it.
     #[must_use]
     pub const fn new() -> Self {
-        Self { promised: None, voted: None, from: Slot(0), votes: SharedSlots::new(), mute: false }
+        Self { promised: None, voted: None, from: Slot(0), votes: SharedSlots::new(), is_recovering: false }
     }
 
     /// Creates an acceptor that has lost its data and therefore doesn't know what it has promised. It won't reply until
@@ -80,7 +80,7 @@ impl<V: Value> Acceptor<V> {
     /// an empty log, the acceptor would vote as if it were new.
     #[must_use]
     pub const fn without_memory() -> Self {
-        Self { promised: None, voted: None, from: Slot(0), votes: SharedSlots::new(), mute: true }
+        Self { promised: None, voted: None, from: Slot(0), votes: SharedSlots::new(), is_recovering: true }
     }
 
     /// The highest promised ballot. Voting in a ballot also counts as promising it.
@@ -99,7 +99,7 @@ impl<V: Value> Acceptor<V> {
     /// Whether this acceptor has lost its data and isn't replying yet.
     #[must_use]
     pub const fn is_recovering(&self) -> bool {
-        self.mute
+        self.is_recovering
     }
 
     /// Discards the votes in all slots below `slot`, which must be known to be chosen. From then on, the reply to a
@@ -138,7 +138,7 @@ impl<V: Value> Acceptor<V> {
     /// slot in which a lost vote may count towards a quorum must be below `chosen_below`, and this node must know the
     /// chosen values of all slots below `chosen_below`.
     pub fn finish_recovery(&mut self, promised: Option<Ballot>, chosen_below: Slot, out: &mut Effects<V>) {
-        if self.mute {
+        if self.is_recovering {
             out.persist(Record::Recalled(promised, chosen_below));
             self.replay(Record::Recalled(promised, chosen_below));
         }
@@ -168,7 +168,7 @@ impl<V: Value> Acceptor<V> {
     /// Phase 2b: handles node `from`'s proposal for one slot. Returns true if the acceptor votes for this value or
     /// resends its vote for it.
     pub fn accept(&mut self, from: NodeId, slot: Slot, ballot: Ballot, value: &Entry<V>, out: &mut Effects<V>) -> bool {
-        if self.mute || slot < self.from || slot == Slot::END {
+        if self.is_recovering || slot < self.from || slot == Slot::END {
             return false; // the acceptor has lost its data, or no vote is needed in this slot
         }
 
@@ -232,7 +232,7 @@ impl<V: Value> Process for Acceptor<V> {
     fn step(&mut self, event: Event<V>, out: &mut Effects<V>) {
         if let Event::Receive { from, message } = event {
             match message {
-                Message::Prepare { .. } if self.mute => {}
+                Message::Prepare { .. } if self.is_recovering => {}
                 Message::Prepare { ballot, from: first_slot } => self.prepare(from, ballot, first_slot, out),
                 Message::Accept { ballot, slot, value, .. } => _ = self.accept(from, slot, ballot, &value, out),
                 Message::AcceptAll { proposals, .. } => _ = self.accept_all(from, &proposals, out),
@@ -285,12 +285,12 @@ impl<V: Value> Process for Acceptor<V> {
             Record::Forgotten(_) => *self = Self { from: self.from, ..Self::without_memory() },
             // Either the recovery has finished, or a checkpoint has replaced the votes in chosen slots.
             Record::Recalled(promised, chosen_below) => {
-                if !self.mute {
+                if !self.is_recovering {
                     self.voted = promised.max(self.voted); // this record belongs to a checkpoint
                 }
                 self.promised = promised.max(self.promised);
                 self.forget_below(chosen_below);
-                self.mute = false;
+                self.is_recovering = false;
             }
             _ => {} // other roles' records
         }
@@ -314,7 +314,7 @@ impl<V: Value> Process for Acceptor<V> {
         let accepted = votes.into_iter().map(|(slot, vote)| Record::Accepted(slot, vote.clone()));
         let recalled = (self.from > Slot(0)).then_some(Record::Recalled(self.voted, self.from));
         let promised = self.promised.filter(|_| self.promised > self.voted).map(Record::Promised);
-        let forgotten = self.mute.then_some(Record::Forgotten(0));
+        let forgotten = self.is_recovering.then_some(Record::Forgotten(0));
         accepted.chain(recalled).chain(promised).chain(forgotten).collect()
     }
 }

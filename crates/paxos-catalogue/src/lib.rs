@@ -400,7 +400,7 @@ mod tests {
     }
 
     #[test]
-    fn recalls_is_true_only_for_protocols_that_can_recover() {
+    fn recovers_lost_disk_is_true_only_for_protocols_that_can_recover() {
         for protocol in Protocol::ALL {
             let can_recover = enter(protocol.script_name(), &Options::default(), CanRecover { incarnation: 1 });
             assert_eq!(can_recover, Some(protocol.recovers_lost_disk()), "{protocol:?}");

@@ -111,7 +111,8 @@ pub enum Record<V> {
     /// One chunk of a snapshot. After the last chunk, the snapshot replaces all slots below its `upto`.
     Snapshot(SnapshotPart),
     /// The node's incarnation number, which is recorded when the node sends its first `Ask` after starting.
-    Life(u64),
+    #[cfg_attr(feature = "serde", serde(rename = "Life"))] // the name in recorded runs
+    Incarnation(u64),
 }
 
 /// An input to a [`Replica`](crate::Replica): its startup, a message, a timeout or a request.

@@ -6,8 +6,8 @@
 //! which no value has been chosen yet. The read waits for those too, and this node fills them if no other node does.
 //!
 //! A reply to a query from before a restart may cover too few slots. To rule out such replies, a node picks a new
-//! *incarnation* number when it sends its first `Ask` after starting, and stores it in a `Life` record. The number is
-//! durable before any other node receives it.
+//! *incarnation* number when it sends its first `Ask` after starting, and stores it in an `Incarnation` record. The
+//! number is durable before any other node receives it.
 //!
 //! With [`Tuning::cumulative_replies`](paxos_messages::Tuning::cumulative_replies), a reply also counts for all reads
 //! that this node started before the one that it answers. This is safe because the reply was sent after those reads had
@@ -69,7 +69,7 @@ impl Reads {
         // The first query since startup begins a new incarnation.
         if self.query_count == 0 {
             self.incarnation += 1;
-            out.persist(Record::Life(self.incarnation));
+            out.persist(Record::Incarnation(self.incarnation));
         }
 
         self.query_count += 1;
@@ -138,9 +138,9 @@ impl Reads {
         }
     }
 
-    /// Restores the incarnation number from a `Life` record.
+    /// Restores the incarnation number from an `Incarnation` record.
     pub(crate) fn replay_incarnation(&mut self, incarnation: u64) {
-        assert!(self.incarnation < incarnation, "life {incarnation} is recorded after life {}", self.incarnation);
+        assert!(self.incarnation < incarnation, "incarnation {incarnation} is recorded after {}", self.incarnation);
         self.incarnation = incarnation;
     }
 

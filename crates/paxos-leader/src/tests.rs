@@ -298,16 +298,16 @@ fn a_read_waits_for_replies_to_a_later_heartbeat() {
 #[test]
 fn a_successor_catches_up_when_it_is_missing_no_more_than_it_just_received() {
     let successor = NodeId(2);
-    let mut handover = LeadershipTransfer::new(true);
-    assert!(handover.request(successor, Slot(2), Slot(5)) && !handover.request(successor, Slot(2), Slot(7)));
-    let mut after_timeout = handover.clone();
-    let mut lagging = handover.clone();
+    let mut transfer = LeadershipTransfer::new(true);
+    assert!(transfer.request(successor, Slot(2), Slot(5)) && !transfer.request(successor, Slot(2), Slot(7)));
+    let mut after_timeout = transfer.clone();
+    let mut lagging = transfer.clone();
 
     // Each report is a pair: the slot that the successor has reached, and the end of the leader's log.
-    let has_caught_up = |handover: &mut LeadershipTransfer, (reached, log_end)| {
-        handover.on_reply(successor, Slot(reached), Slot(log_end))
+    let has_caught_up = |transfer: &mut LeadershipTransfer, (reached, log_end)| {
+        transfer.on_reply(successor, Slot(reached), Slot(log_end))
     };
-    assert_eq!([(4, 5), (5, 8), (8, 8)].map(|report| has_caught_up(&mut handover, report)), [false, true, false]);
+    assert_eq!([(4, 5), (5, 8), (8, 8)].map(|report| has_caught_up(&mut transfer, report)), [false, true, false]);
     assert_eq!([(5, 9), (8, 9), (9, 13)].map(|report| has_caught_up(&mut lagging, report)), [false, false, true]);
 
     // An election timeout starts a new round, so the progress made before it no longer counts.
@@ -318,8 +318,8 @@ fn a_successor_catches_up_when_it_is_missing_no_more_than_it_just_received() {
 
 #[test]
 fn a_request_for_another_successor_does_not_end_a_round() {
-    let mut handover = LeadershipTransfer::new(true);
-    assert!([2, 3].iter().all(|node| handover.request(NodeId(*node), Slot(0), Slot(1))));
+    let mut transfer = LeadershipTransfer::new(true);
+    assert!([2, 3].iter().all(|node| transfer.request(NodeId(*node), Slot(0), Slot(1))));
     // n2 catches up first, which cancels the transfer to n3.
-    assert_eq!([2, 3].map(|node| handover.on_reply(NodeId(node), Slot(1), Slot(1))), [true, false]);
+    assert_eq!([2, 3].map(|node| transfer.on_reply(NodeId(node), Slot(1), Slot(1))), [true, false]);
 }

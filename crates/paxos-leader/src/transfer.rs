@@ -1,4 +1,4 @@
-//! Decides when a leader can transfer leadership (a *handover*) without a long pause.
+//! Decides when a leader can transfer leadership without a long pause.
 //!
 //! The successor can't serve clients until it has the whole log. Counting its missing slots doesn't tell us how long
 //! that will take, because command sizes and link speeds vary. The leader therefore keeps serving and measures the time

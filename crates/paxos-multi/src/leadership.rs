@@ -151,7 +151,7 @@ impl<V: Value> Replica<V> {
 
         let is_new_leader = self.detector.on_leader_message(from, out);
         if is_new_leader {
-            self.handover.on_new_leader(from);
+            self.leadership_transfer.on_new_leader(from);
             out.emit(Output::Follows { leader: Some(from) });
         }
 
@@ -205,7 +205,7 @@ impl<V: Value> Replica<V> {
             // The reply may also complete a read, a membership change or a leadership transfer.
             self.confirm_reads(from, round, out);
             self.complete_change(out);
-            let is_successor_ready = self.handover.on_reply(from, peer_learned, self.learner.learned());
+            let is_successor_ready = self.leadership_transfer.on_reply(from, peer_learned, self.learner.learned());
             if is_successor_ready {
                 self.transfer_leadership(from, out);
             }
@@ -218,7 +218,7 @@ impl<V: Value> Replica<V> {
     /// Called when the leader's election timer fires. The leader steps down if it doesn't hear from a quorum, or if it
     /// is waiting for values that no running node sends.
     pub(crate) fn step_down_if_stuck(&mut self, out: &mut Effects<V>) {
-        self.handover.on_election_timeout(self.learner.learned());
+        self.leadership_transfer.on_election_timeout(self.learner.learned());
 
         // A new leader is stalled if it can't serve yet and has learned nothing since the previous timeout.
         let is_stalled = !self.serves && !self.progress.check_progress(self.learner.progress());
@@ -240,7 +240,7 @@ impl<V: Value> Replica<V> {
     pub(crate) fn become_follower_if_stopped(&mut self, out: &mut Effects<V>) {
         if self.proposer.leads().is_none() && self.detector.leader() == Some(self.id) {
             self.detector.deposed(out);
-            self.handover.cancel();
+            self.leadership_transfer.cancel();
             self.serves = false;
             self.reads.fail_all(None, out);
             out.emit(Output::Follows { leader: None });
@@ -251,12 +251,12 @@ impl<V: Value> Replica<V> {
     /// [`LeadershipTransfer`](paxos_leader::LeadershipTransfer) enabled, the leader first waits for `target` to reply
     /// to its heartbeats. Otherwise it decides immediately.
     pub(crate) fn on_transfer(&mut self, target: NodeId, out: &mut Effects<V>) {
-        if !self.handover.is_enabled() {
+        if !self.leadership_transfer.is_enabled() {
             if self.is_nearly_caught_up(target) {
                 self.transfer_leadership(target, out);
             }
         } else if self.may_transfer_to(target)
-            && self.handover.request(target, self.progress.learned_by(target), self.learner.learned())
+            && self.leadership_transfer.request(target, self.progress.learned_by(target), self.learner.learned())
         {
             // The target's reply shows whether it has caught up: see `on_alive`.
             self.send_heartbeat(self.others(), out);
@@ -268,7 +268,7 @@ impl<V: Value> Replica<V> {
     fn transfer_leadership(&mut self, target: NodeId, out: &mut Effects<V>) {
         if self.may_transfer_to(target) {
             out.send(NodeSet::only(target), Message::Campaign);
-            self.handover.on_step_down_for(target);
+            self.leadership_transfer.on_step_down_for(target);
             self.step_down(out);
         }
     }

@@ -71,7 +71,7 @@ pub struct Replica<V> {
     /// What this node, as the leader, knows about the other nodes' logs.
     pub(crate) progress: ProgressTracker,
     /// The state of the recovery, if this node has lost its disk.
-    pub(crate) recall: recovery::Status,
+    pub(crate) recovery: recovery::Status,
     /// Whether this node leads, is ready for requests and has reported this to its application.
     pub(crate) serves: bool,
     /// A `Prepare` that is waiting for a lease to expire.
@@ -84,7 +84,7 @@ pub struct Replica<V> {
     pub(crate) lag_check: transfer_lag::LagCheck,
     /// The pending leadership transfers, each waiting for its target to catch up.
     #[cfg_attr(feature = "serde", serde(skip))]
-    pub(crate) handover: LeadershipTransfer,
+    pub(crate) leadership_transfer: LeadershipTransfer,
     /// This candidate's progress in collecting promises that span several messages.
     #[cfg_attr(feature = "serde", serde(skip))]
     pub(crate) long_election: long_election::LongElection,
@@ -109,12 +109,12 @@ impl<V: Value> Replica<V> {
             detector: Detector::new(id, quorums),
             reads: Reads::new(),
             progress: ProgressTracker::new(),
-            recall: recovery::Status::NORMAL,
+            recovery: recovery::Status::NORMAL,
             serves: false,
             unanswered: leases::DeferredPrepare::NONE,
             in_flight: retransmission::InFlight::NONE,
             // `tuned` enables these two extensions.
-            handover: LeadershipTransfer::new(false),
+            leadership_transfer: LeadershipTransfer::new(false),
             long_election: long_election::LongElection::new(false),
         }
     }

@@ -15,7 +15,7 @@ impl<V: Value> Tunable for Replica<V> {
     /// ignored.
     fn tuned(mut self, tuning: Tuning) -> Self {
         self.lag_check = if tuning.measured { LagCheck::ByDriver } else { LagCheck::ByReplica };
-        self.handover = LeadershipTransfer::new(tuning.catch_up_first).with_backoff(tuning.backs_off);
+        self.leadership_transfer = LeadershipTransfer::new(tuning.catch_up_first).with_backoff(tuning.backs_off);
         self.long_election = LongElection::new(tuning.asks_again);
 
         self.with_receipts(tuning.receipts)
@@ -33,8 +33,8 @@ impl<V: Value> Replica<V> {
         tuning.receipts = self.has_receipts();
         tuning.short_waits = self.has_overlapping_reads();
         tuning.measured = self.lag_check == LagCheck::ByDriver;
-        tuning.catch_up_first = self.handover.is_enabled();
-        tuning.backs_off = self.handover.backs_off();
+        tuning.catch_up_first = self.leadership_transfer.is_enabled();
+        tuning.backs_off = self.leadership_transfer.backs_off();
         tuning.asks_again = self.long_election.is_enabled();
         tuning.detects_loss = self.detects_loss();
         tuning.tolerates_delays = self.tolerates_delays();

@@ -154,7 +154,7 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
 
     /// Adds a leadership transfer request to `batch`, if this node is the leader and another node can take over.
     pub(crate) fn request_leadership_transfer(&mut self, batch: &mut Vec<EventOf<P>>) {
-        batch.extend(self.answers.hand_over().map(Event::Request));
+        batch.extend(self.answers.transfer_request().map(Event::Request));
     }
 
     /// Adds the inputs that have already arrived to `batch`, up to the batch limit, without blocking.

@@ -122,7 +122,7 @@ fn multi_paxos_message_formats_are_stable() {
     assert_displays(Message::Learn { slot, value: Entry::Noop }, "Learn s4 no-op");
     assert_displays(Message::Snapshot(snapshot_part()), "Snapshot to s9, bytes 1..3 of 5: xy");
 
-    // Recovery from a lost disk. `life` identifies one incarnation of the node.
+    // Recovery from a lost disk.
     assert_displays(Message::Recall { incarnation: 7 }, "Recall");
     assert_displays(Message::Remind { incarnation: 7, highest: Some(ballot) }, "Remind b2.3");
     assert_displays(Message::Remind { incarnation: 7, highest: None }, "Remind no ballot");
@@ -234,7 +234,7 @@ fn leaderless_log_formats_are_stable() {
     assert_displays(Record::Chosen(end_slot), "Chosen to s9");
     assert_displays(Record::Learned(slot, ENTRY_A), "Learned s4 a");
     assert_displays(Record::Snapshot(snapshot_part()), "Snapshot to s9, bytes 1..3 of 5: xy");
-    assert_displays(Record::Life(7), "Life 7");
+    assert_displays(Record::Incarnation(7), "Life 7");
 }
 
 #[test]

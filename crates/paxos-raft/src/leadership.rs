@@ -113,7 +113,7 @@ impl<V: Value> Replica<V> {
     /// another node can take over. It also stops waiting for removed nodes and for an overdue leadership transfer.
     pub(crate) fn step_down_if_stuck(&mut self, out: &mut Effects<V>) {
         self.drop_removed_followers();
-        self.handover.on_election_timeout(self.log.end());
+        self.leadership_transfer.on_election_timeout(self.log.end());
 
         if self.detector.check_quorum(out) {
             self.abort_transfer_if_overdue();
@@ -129,7 +129,7 @@ impl<V: Value> Replica<V> {
 
         if was_leader {
             self.detector.deposed(out);
-            self.handover.cancel();
+            self.leadership_transfer.cancel();
             self.reads.fail_all(None, out);
             out.emit(Output::Follows { leader: None });
         }

@@ -25,7 +25,7 @@ pub struct Log<V> {
     /// The snapshots. The newest one covers at least all the entries that have been discarded.
     snapshots: Snapshots<Position>,
     /// Every member has stored all slots below this one.
-    everywhere: Slot,
+    stored_by_all: Slot,
     /// How many slots to keep for lagging nodes even though a snapshot covers them.
     retain: u64,
     /// A snapshot that is being received.
@@ -41,7 +41,7 @@ impl<V: Value> Log<V> {
             before: Position::ORIGIN,
             entries: SharedSlots::new(),
             snapshots: Snapshots::new(),
-            everywhere: Slot(0),
+            stored_by_all: Slot(0),
             retain,
             incoming: SnapshotAssembler::new(),
         }
@@ -156,8 +156,8 @@ impl<V: Value> Log<V> {
 
     /// Records that every member has stored all slots below `slot`, and discards the entries that are no longer needed.
     pub fn note_learned_by_all(&mut self, slot: Slot) {
-        if slot > self.everywhere {
-            self.everywhere = slot;
+        if slot > self.stored_by_all {
+            self.stored_by_all = slot;
             self.snapshots.note_learned_by_all(slot);
             self.discard_compacted_entries();
         }
@@ -167,7 +167,7 @@ impl<V: Value> Log<V> {
     fn discard_compacted_entries(&mut self) {
         // Retain the last `retain` slots, except those that every member has already stored.
         let recent_start = Slot(self.end().0.saturating_sub(self.retain));
-        let first_retained = self.snapshots.floor(self.everywhere.max(recent_start));
+        let first_retained = self.snapshots.floor(self.stored_by_all.max(recent_start));
         let discard_below = self.covered().min(first_retained);
 
         if let Some(new_start) = self.position(discard_below)

@@ -121,7 +121,7 @@ impl<V: Value> Replica<V> {
         self.role = Role::Follower;
         self.notify_heartbeat();
         if self.detector.on_leader_message(leader, out) {
-            self.handover.on_new_leader(leader);
+            self.leadership_transfer.on_new_leader(leader);
             out.emit(Output::Follows { leader: Some(leader) });
         }
     }

@@ -77,7 +77,7 @@ pub struct Replica<V> {
     pub(crate) snapshot_origin: snapshot_origin::SnapshotOrigin,
     /// Tracks requested leadership transfers.
     #[cfg_attr(feature = "serde", serde(skip))]
-    pub(crate) handover: LeadershipTransfer,
+    pub(crate) leadership_transfer: LeadershipTransfer,
     #[cfg_attr(feature = "serde", serde(skip))]
     pub(crate) snapshot_gaps: snapshot_gaps::SnapshotGaps,
     #[cfg_attr(feature = "serde", serde(skip))]
@@ -115,7 +115,7 @@ impl<V: Value> Replica<V> {
             bookmark: bookmark::Bookmark::NONE,
             early_replies: early_replies::EarlyReplies::OFF,
             snapshot_origin: snapshot_origin::SnapshotOrigin::NONE,
-            handover: LeadershipTransfer::new(false),
+            leadership_transfer: LeadershipTransfer::new(false),
             snapshot_gaps: snapshot_gaps::SnapshotGaps::new(false),
             delays: delays::Delays::new(false),
         }

@@ -35,11 +35,11 @@ impl<V: Value> Replica<V> {
     /// Handles the application's request to transfer leadership to `target`. The request is ignored if this node isn't
     /// the leader or `target` can't take over.
     pub(crate) fn on_transfer(&mut self, target: NodeId, out: &mut Effects<V>) {
-        if !self.handover.is_enabled() {
+        if !self.leadership_transfer.is_enabled() {
             self.transfer_immediately(target, out);
         } else if let Some(matched) = self.leader_state_mut().and_then(|leader| leader.match_index_of(target))
             && self.may_transfer_to(target)
-            && self.handover.request(target, matched, self.log.end())
+            && self.leadership_transfer.request(target, matched, self.log.end())
         {
             // The target's reply to this heartbeat will show whether it has caught up.
             self.send_heartbeat(out);
@@ -50,7 +50,7 @@ impl<V: Value> Replica<V> {
     pub(crate) fn transfer_if_caught_up(&mut self, follower: NodeId, out: &mut Effects<V>) {
         let Some(matched) = self.leader_state_mut().and_then(|leader| leader.match_index_of(follower)) else { return };
 
-        let has_caught_up = self.handover.on_reply(follower, matched, self.log.end());
+        let has_caught_up = self.leadership_transfer.on_reply(follower, matched, self.log.end());
         if has_caught_up
             && self.may_transfer_to(follower)
             && let Some(leader) = self.leader_state_mut()
@@ -99,9 +99,9 @@ impl<V: Value> Replica<V> {
             out.send(NodeSet::only(transferee.node), Message::TimeoutNow { term });
 
             if self.detector.is_leased() {
-                self.handover.on_step_down_for(transferee.node);
+                self.leadership_transfer.on_step_down_for(transferee.node);
                 self.step_down(out); // followers won't vote for the target while they receive heartbeats
-            } else if self.handover.is_enabled() {
+            } else if self.leadership_transfer.is_enabled() {
                 out.set_timer(Timer::Election); // a new command would make the candidate's log too short
             }
         }
@@ -112,7 +112,7 @@ impl<V: Value> Replica<V> {
     pub(crate) fn abort_transfer_if_overdue(&mut self) {
         let Role::Leader(leader) = &mut self.role else { return };
         match leader.transferee.0.take() {
-            Some(Transferee { node, late: true, .. }) => self.handover.fail(node),
+            Some(Transferee { node, late: true, .. }) => self.leadership_transfer.fail(node),
             // The transfer started partway through this timeout, so it gets one more.
             Some(transferee) => leader.transferee.0 = Some(Transferee { late: true, ..transferee }),
             None => {}

@@ -13,7 +13,7 @@ use crate::{
 impl<V: Value> Tunable for Replica<V> {
     /// Applies the options that concern Raft, and ignores the others.
     fn tuned(mut self, tuning: Tuning) -> Self {
-        self.handover = LeadershipTransfer::new(tuning.catch_up_first).with_backoff(tuning.backs_off);
+        self.leadership_transfer = LeadershipTransfer::new(tuning.catch_up_first).with_backoff(tuning.backs_off);
         self.snapshot_gaps = SnapshotGaps::new(tuning.detects_loss);
         self.delays = Delays::new(tuning.tolerates_delays);
 

@@ -134,7 +134,7 @@ pub trait System {
     }
 
     /// Whether a node keeps handling events while a slow disk syncs, as a real node does (see
-    /// [`SyncPolicy`](paxos_process::SyncPolicy)). If so, a leader also [transfers leadership](Load::hand_over) when
+    /// [`SyncPolicy`](paxos_process::SyncPolicy)). If so, a leader also [transfers leadership](Load::transfer_request) when
     /// its disk falls behind. By default this is enabled only in runs with [targeted faults](Self::aims).
     fn works_during_syncs(&self) -> bool {
         !self.aims().is_empty()
@@ -211,7 +211,7 @@ pub trait Load<P: Observed> {
     fn react(&mut self, _requests: &mut Vec<(NodeId, P::Request)>) {}
 
     /// The request that makes a leader transfer leadership to `successor`. The default is `None`.
-    fn hand_over(&self, _successor: NodeId) -> Option<P::Request> {
+    fn transfer_request(&self, _successor: NodeId) -> Option<P::Request> {
         None
     }
 

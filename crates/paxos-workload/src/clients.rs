@@ -222,7 +222,7 @@ impl<M: StateMachine, N: OwnNode<Machine = M>> Load<N> for CustomLoad<M> {
     }
 
     /// Returns the request that transfers leadership to `successor`.
-    fn hand_over(&self, successor: NodeId) -> Option<Request> {
+    fn transfer_request(&self, successor: NodeId) -> Option<Request> {
         Some(Request::Transfer(successor))
     }
 

@@ -22,9 +22,8 @@ impl<V: Value> Acceptor<V> {
         let ballot = proposals.ballot();
 
         // Fast path: vote for the whole batch at once. `self.from` is the first slot that isn't known to be chosen, and
-        // `self.mute` is true while the acceptor is recovering from data loss.
         let are_slots_unused = start >= self.votes.end() && start >= self.from;
-        if are_slots_unused && !self.mute && !self.refuses(ballot) {
+        if are_slots_unused && !self.is_recovering && !self.refuses(ballot) {
             self.promised = Some(ballot);
             self.voted = Some(ballot);
             out.persist(Record::AcceptedAll(proposals.clone()));

@@ -14,8 +14,7 @@ impl<V: Value> Acceptor<V> {
     /// is missing.
     #[must_use]
     pub fn own_summary(&self) -> Past {
-        // A `mute` acceptor has lost its data and is still recovering.
-        if self.mute {
+        if self.is_recovering {
             return Past::ALL;
         }
         let Some(promised) = self.promised else { return Past::NONE };

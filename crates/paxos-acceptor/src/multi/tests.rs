@@ -37,7 +37,7 @@ fn possible_votes(promised: Option<Ballot>) -> Vec<Option<Vote<Entry<char>>>> {
 
 /// Every state: each promise, combined with every vote up to its ballot in slots 1 and 2. The highest vote may also
 /// have been cast in slot 0, whose votes are discarded. Each state occurs twice: once normally, and once while
-/// recovering from data loss (`mute`).
+/// recovering from data loss.
 fn all_states() -> Vec<Acceptor<char>> {
     let mut states = Vec::new();
     for promised in [None, Some(BALLOTS[0]), Some(BALLOTS[1]), Some(BALLOTS[2])] {
@@ -61,7 +61,7 @@ fn all_states() -> Vec<Acceptor<char>> {
                         voted,
                         from: FIRST_OPEN_SLOT,
                         votes: votes.clone(),
-                        mute: is_recovering,
+                        is_recovering,
                     });
                 }
             }
@@ -100,7 +100,7 @@ fn prepare_follows_the_rules_in_every_state() {
                 let promise = expected_pages(before, ballot, first_slot);
                 let state_with_promise = Acceptor { promised: Some(ballot), ..before.clone() };
                 let (case, expected_reply, expected_state) = match before.promised {
-                    _ if before.mute => (0, Reply::none(), before),
+                    _ if before.is_recovering => (0, Reply::none(), before),
                     Some(promised) if ballot < promised => {
                         let refused = Message::Refused { ballot, promised, phase: Phase::Elect };
                         (1, Reply::refusal(refused), before)
@@ -138,7 +138,7 @@ fn accept_follows_the_rules_in_every_state() {
         let mut state_with_vote = Acceptor { promised: Some(ballot), voted: Some(ballot), ..before.clone() };
         state_with_vote.votes.insert(slot, vote.clone());
         let (case, expected_reply, expected_state) = match (before.promised, before.votes.get(slot)) {
-            _ if before.mute => (0, Reply::none(), before),
+            _ if before.is_recovering => (0, Reply::none(), before),
             _ if slot < before.from => (1, Reply::none(), before),
             (Some(promised), _) if ballot < promised => {
                 let refused = Message::Refused { ballot, promised, phase: Phase::Decide };
@@ -326,7 +326,7 @@ fn recovering_acceptor_does_not_look_like_a_stale_copy() {
 }
 
 #[test]
-fn own_past_counts_only_chosen_slots_and_votes_in_the_promised_ballot() {
+fn own_summary_counts_only_chosen_slots_and_votes_in_the_promised_ballot() {
     let [low, _, high] = BALLOTS;
     let mut acceptor: Acceptor<char> = restore_from([Record::Accepted(Slot(7), vote(low, 'a'))]);
     assert_eq!(acceptor.own_summary(), low.as_voted(Slot(8)));
@@ -340,7 +340,7 @@ fn own_past_counts_only_chosen_slots_and_votes_in_the_promised_ballot() {
 }
 
 #[test]
-fn past_of_a_proposer_counts_the_latest_vote_but_not_the_promise() {
+fn summary_of_a_proposer_counts_the_latest_vote_but_not_the_promise() {
     let records = [Record::Accepted(Slot(0), vote(ballot(4, 1), 'a')), Record::Promised(ballot(5, 2))];
     let acceptor: Acceptor<char> = restore_from(records);
 

@@ -135,7 +135,7 @@ fn replay_panics_on_a_vote_below_the_promise() {
 
 /// Nodes compare summaries of their disks (`Past`) to find a node that has started from a stale copy.
 #[test]
-fn own_past_reports_the_promise_and_whether_the_acceptor_voted_in_that_ballot() {
+fn own_summary_reports_the_promise_and_whether_the_acceptor_voted_in_that_ballot() {
     let [low, high, ..] = BALLOTS;
     let mut acceptor = Acceptor::new();
     assert_eq!(acceptor.own_summary(), Past::NONE);
@@ -148,7 +148,7 @@ fn own_past_reports_the_promise_and_whether_the_acceptor_voted_in_that_ballot() 
 }
 
 #[test]
-fn past_of_a_proposer_is_its_highest_ballot_with_a_promise_or_a_vote() {
+fn summary_of_a_proposer_is_its_highest_ballot_with_a_promise_or_a_vote() {
     let mut acceptor = Acceptor::new();
     receive(&mut acceptor, Message::Accept { ballot: ballot(4, 1), value: 'a' });
     receive(&mut acceptor, Message::Prepare { ballot: ballot(5, 2) });

@@ -33,7 +33,7 @@ impl<V: fmt::Display> fmt::Display for Record<V> {
             Self::Chosen(upto) => write!(f, "Chosen to {upto}"),
             Self::Learned(slot, value) => write!(f, "Learned {slot} {value}"),
             Self::Snapshot(part) => write!(f, "Snapshot {part}"),
-            Self::Life(incarnation) => write!(f, "Life {incarnation}"),
+            Self::Incarnation(incarnation) => write!(f, "Life {incarnation}"), // the name in recorded runs
         }
     }
 }

@@ -30,7 +30,7 @@ pub(super) struct Log<V> {
     /// If `first` is not 0, the newest snapshot covers all slots below `first`.
     snapshots: Snapshots<Slot>,
     /// All members have learned all slots below this one.
-    everywhere: Slot,
+    learned_by_all: Slot,
     /// The number of recent slots to keep for slow members even though a snapshot covers them.
     retain: u64,
     /// A snapshot that is being received.
@@ -49,7 +49,7 @@ impl<V: Value> Log<V> {
             first: Slot(0),
             values: SharedSlots::new(),
             snapshots: Snapshots::new(),
-            everywhere: Slot(0),
+            learned_by_all: Slot(0),
             retain,
             incoming: SnapshotAssembler::new(),
             end: Slot(0),
@@ -115,8 +115,8 @@ impl<V: Value> Log<V> {
 
     /// Notes that all members have learned the slots below `slot`, and removes those that are no longer needed.
     pub(super) fn note_learned_by_all(&mut self, slot: Slot) {
-        if slot > self.everywhere {
-            self.everywhere = slot;
+        if slot > self.learned_by_all {
+            self.learned_by_all = slot;
             self.snapshots.note_learned_by_all(slot);
             self.truncate();
         }
@@ -127,7 +127,7 @@ impl<V: Value> Log<V> {
     fn truncate(&mut self) {
         let snapshot_end = self.snapshot_end();
         // A member that has lost its disk may need slots that it had learned before.
-        let keep_from = self.everywhere.max(Slot(self.end.0.saturating_sub(self.retain)));
+        let keep_from = self.learned_by_all.max(Slot(self.end.0.saturating_sub(self.retain)));
         // `floor` also keeps the slots that a node is currently fetching. Slots beyond the snapshot always stay.
         self.first = self.first.max(snapshot_end.min(self.snapshots.floor(keep_from)));
         self.values.forget_below(self.first);

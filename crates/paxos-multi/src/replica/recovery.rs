@@ -144,14 +144,14 @@ impl Recovery {
 #[cfg_attr(feature = "serde", derive(serde::Serialize), serde(transparent))]
 pub(crate) struct Status {
     /// `None` during normal operation.
-    recovery: Option<Recovery>,
+    in_progress: Option<Recovery>,
 }
 
 impl Status {
-    pub(crate) const NORMAL: Self = Self { recovery: None };
+    pub(crate) const NORMAL: Self = Self { in_progress: None };
 
     const fn recovering(incarnation: u64) -> Self {
-        Self { recovery: Some(Recovery::new(incarnation)) }
+        Self { in_progress: Some(Recovery::new(incarnation)) }
     }
 }
 
@@ -167,19 +167,19 @@ impl<V: Value> Replica<V> {
     #[must_use]
     pub fn without_memory(id: NodeId, quorums: Quorums, options: Options, incarnation: u64) -> Self {
         let status = Status::recovering(incarnation.wrapping_sub(1)); // `start_recovery` adds one
-        Self { acceptor: Acceptor::without_memory(), recall: status, ..Self::new(id, quorums, options) }
+        Self { acceptor: Acceptor::without_memory(), recovery: status, ..Self::new(id, quorums, options) }
     }
 
     /// Whether this node has lost its disk and is still recovering. If so, it abstains: it sends nothing that counts
     /// towards a quorum (step 1), but it still learns the chosen values.
     pub(crate) const fn is_recovering(&self) -> bool {
-        self.recall.recovery.is_some()
+        self.recovery.in_progress.is_some()
     }
 
     /// Starts step 2 if this node has lost its disk.
     pub(crate) fn start_recovery(&mut self, out: &mut Effects<V>) {
         let others = self.others();
-        if let Some(recovery) = &mut self.recall.recovery {
+        if let Some(recovery) = &mut self.recovery.in_progress {
             // Each start needs a new incarnation, because the node may have opened a ballot before crashing and lost
             // the record of it.
             *recovery = Recovery::new(recovery.incarnation().wrapping_add(1));
@@ -210,7 +210,7 @@ impl<V: Value> Replica<V> {
 
     /// Records another node's reply to `Recall`, and starts catching up from that node unless a fetch is in progress.
     pub(crate) fn on_remind(&mut self, from: NodeId, incarnation: u64, highest: Option<Ballot>, out: &mut Effects<V>) {
-        let Some(recovery) = &mut self.recall.recovery else { return };
+        let Some(recovery) = &mut self.recovery.in_progress else { return };
         recovery.on_reply(from, incarnation, highest);
 
         if !self.learner.is_fetching() {
@@ -224,7 +224,7 @@ impl<V: Value> Replica<V> {
     /// first catches up from the current leader. It also waits while the open slots have two sets of voters, because
     /// the argument in [`Recovery`] assumes a single set.
     fn open_recovery_ballot(&mut self, out: &mut Effects<V>) {
-        let Some(recovery) = &mut self.recall.recovery else { return };
+        let Some(recovery) = &mut self.recovery.in_progress else { return };
         let voters = self.proposer.voters();
 
         if !self.proposer.is_electing()
@@ -239,7 +239,7 @@ impl<V: Value> Replica<V> {
 
     /// Called when this node is elected. If it is recovering, all other nodes have now promised and step 3 is complete.
     pub(crate) fn notify_elected(&mut self, ballot: Ballot) {
-        if let Some(recovery) = &mut self.recall.recovery {
+        if let Some(recovery) = &mut self.recovery.in_progress {
             recovery.on_promised(ballot, self.proposer.first_free_slot().unwrap_or(Slot(0)));
         }
     }
@@ -248,9 +248,9 @@ impl<V: Value> Replica<V> {
     /// more slots, which both steps wait for.
     pub(crate) fn continue_recovery(&mut self, out: &mut Effects<V>) {
         let learned = self.learner.learned();
-        if let Some(ballot) = self.recall.recovery.as_ref().and_then(|recovery| recovery.outcome(learned)) {
+        if let Some(ballot) = self.recovery.in_progress.as_ref().and_then(|recovery| recovery.outcome(learned)) {
             self.acceptor.finish_recovery(Some(ballot), learned, out);
-            self.recall = Status::NORMAL;
+            self.recovery = Status::NORMAL;
         }
         self.open_recovery_ballot(out);
     }
@@ -269,7 +269,7 @@ impl<V: Value> Replica<V> {
     /// leader's heartbeats keep the election timer from firing, so this is also called after each heartbeat is
     /// received.
     pub(crate) fn retransmit_recovery_requests(&mut self, out: &mut Effects<V>) {
-        let Some(recovery) = &self.recall.recovery else { return };
+        let Some(recovery) = &self.recovery.in_progress else { return };
         if self.proposer.is_electing() {
             self.proposer.ask_again(out);
         } else {
@@ -280,20 +280,20 @@ impl<V: Value> Replica<V> {
 
     /// If this node is recovering, discards all replies and returns to step 2.
     pub(crate) fn reset_recovery(&mut self) {
-        if let Some(recovery) = &mut self.recall.recovery {
+        if let Some(recovery) = &mut self.recovery.in_progress {
             *recovery = Recovery::new(recovery.incarnation());
         }
     }
 
     /// The record that starts a checkpoint during recovery, so that the node still abstains after a restart.
     pub(crate) fn recovery_record(&self) -> Option<Record<V>> {
-        self.recall.recovery.as_ref().map(|recovery| Record::Forgotten(recovery.incarnation()))
+        self.recovery.in_progress.as_ref().map(|recovery| Record::Forgotten(recovery.incarnation()))
     }
 
     /// Replays the record that marks the start of a recovery.
     pub(crate) fn replay_forgotten(&mut self, incarnation: u64) {
         self.acceptor.replay(Record::Forgotten(incarnation));
-        self.recall = Status::recovering(incarnation);
+        self.recovery = Status::recovering(incarnation);
     }
 
     /// Replays the record that allows the acceptor to vote from slot `from` on. It is written at the end of a recovery,
@@ -302,7 +302,7 @@ impl<V: Value> Replica<V> {
         assert!(from <= self.learner.learned(), "cannot resume voting at {from}: an earlier chosen value is missing");
         self.acceptor.replay(Record::Recalled(promised, from));
         self.proposer.replay(Record::Recalled(promised, from));
-        self.recall = Status::NORMAL;
+        self.recovery = Status::NORMAL;
     }
 }
 
@@ -326,7 +326,7 @@ impl<V: Value> Replica<V> {
         {
             out.send_after_sync(self.proposer.promised_by(), Message::Prepare { ballot, from: Slot::END });
             self.proposer.ask_again(out);
-            if let Some(recovery) = &self.recall.recovery {
+            if let Some(recovery) = &self.recovery.in_progress {
                 recovery.send_requests(self.missing_promises(), out);
             }
             out.set_timer(Timer::Heartbeat);
@@ -337,7 +337,7 @@ impl<V: Value> Replica<V> {
     fn try_extend_recovery_election(&mut self) -> bool {
         let missing = self.missing_promises();
         let may_wait = self.detector.is_leased() && self.proposer.is_electing();
-        may_wait && self.recall.recovery.as_mut().is_some_and(|recovery| recovery.try_extend_wait(missing))
+        may_wait && self.recovery.in_progress.as_mut().is_some_and(|recovery| recovery.try_extend_wait(missing))
     }
 
     /// The other voters that haven't promised this node's ballot yet.

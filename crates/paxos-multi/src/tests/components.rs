@@ -145,7 +145,7 @@ fn recovering_acceptor_does_not_confirm_a_read() {
         if is_recovering {
             let recovering = Replica::without_memory(node.id, node.quorums, node.options, 8).tuned(Tuning::NONE);
             node.acceptor = recovering.acceptor;
-            node.recall = recovering.recall;
+            node.recovery = recovering.recovery;
         }
 
         step(&mut node, Event::Request(Request::Read(1)));
@@ -155,7 +155,7 @@ fn recovering_acceptor_does_not_confirm_a_read() {
         for (from, is_readable) in [(NODE_2, !is_recovering), (NODE_3, true)] {
             let reply = Message::Alive { ballot: own_ballot, round, learned: Slot(0) };
             outputs.extend(receive(&mut node, from, reply).outputs);
-            assert_eq!(outputs.contains(&Output::Readable(1)), is_readable, "mute: {is_recovering}");
+            assert_eq!(outputs.contains(&Output::Readable(1)), is_readable, "recovering: {is_recovering}");
         }
     }
 }

@@ -68,7 +68,7 @@ pub trait Answers<P: Process> {
     /// Returns the request that makes the process transfer leadership to another node, if it is the leader. The node
     /// calls this repeatedly while its disk [is behind](paxos_process::SyncPolicy::is_behind). With the default,
     /// `None`, the other nodes replace the leader a little later, once it has to wait for its disk.
-    fn hand_over(&mut self) -> Option<P::Request> {
+    fn transfer_request(&mut self) -> Option<P::Request> {
         None
     }
 

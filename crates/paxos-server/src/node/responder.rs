@@ -244,7 +244,7 @@ impl<P: StoreNode> Answers<P> for Responder {
 
     /// Returns a request to transfer leadership away from this node, whose disk is too slow. Returns `None` if there is
     /// no suitable successor.
-    fn hand_over(&mut self) -> Option<Request> {
+    fn transfer_request(&mut self) -> Option<Request> {
         let readiness = self.monitor.readiness();
         let stats = self.stats.get()?;
         let voters = readiness.members.as_ref()?.voters(readiness.applied);

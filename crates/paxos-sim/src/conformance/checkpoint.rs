@@ -145,6 +145,6 @@ impl<P: Observed> IncarnationLog<P> {
     }
 
     fn current(&mut self, id: NodeId) -> &mut Incarnation<P> {
-        self.for_node(id).last_mut().expect("each node has a first life")
+        self.for_node(id).last_mut().expect("each node has a first incarnation")
     }
 }

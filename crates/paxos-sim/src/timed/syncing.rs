@@ -189,7 +189,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
         let best_follower =
             choose_successor(TransferReason::SlowDisk(&|nodes| self.world.process(id).is_quorum(nodes)), &followers);
         if let Some(successor) = best_follower
-            && let Some(request) = self.load.hand_over(successor.node)
+            && let Some(request) = self.load.transfer_request(successor.node)
         {
             self.nodes[position].inbox.push_back(InboxEvent::Request(request, 0));
         }

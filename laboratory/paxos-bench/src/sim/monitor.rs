@@ -103,7 +103,7 @@ impl<P: StoreNode> Load<P> for Monitor {
         None
     }
 
-    fn hand_over(&self, successor: NodeId) -> Option<P::Request> {
+    fn transfer_request(&self, successor: NodeId) -> Option<P::Request> {
         Some(paxos_kv::Request::Transfer(successor))
     }
 

@@ -84,7 +84,7 @@ fn a_suspended_leader_can_only_be_backed_up_as_a_single_node() {
 }
 
 #[test]
-fn a_suspended_leader_hands_over_to_the_only_node_that_still_serves() {
+fn a_suspended_leader_transfers_leadership_to_the_only_node_that_still_serves() {
     let mut cluster = start_store("multi");
     store_colour(&cluster);
     corrupt_n3(&mut cluster);

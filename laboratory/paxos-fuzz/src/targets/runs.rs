@@ -159,7 +159,7 @@ pub(super) fn script_seeds() -> Vec<Seed> {
 }
 
 pub(super) fn run_seeds() -> Vec<Seed> {
-    corpus_seeds!("run": "decision", "log", "two-lives-of-a-node", "torn-in-the-middle", "no-run")
+    corpus_seeds!("run": "decision", "log", "two-incarnations-of-a-node", "torn-in-the-middle", "no-run")
 }
 
 pub(super) fn trace_seeds() -> Vec<Seed> {

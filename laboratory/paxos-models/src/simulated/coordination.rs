@@ -323,7 +323,7 @@ impl<P: Coordinator> Load<P> for CoordinationLoad {
         next_poll_at
     }
 
-    fn hand_over(&self, successor: NodeId) -> Option<P::Request> {
+    fn transfer_request(&self, successor: NodeId) -> Option<P::Request> {
         Some(paxos_kv::Request::Transfer(successor))
     }
 

@@ -325,7 +325,7 @@ impl<P: Observed<Request: From<Request>, Output = Output> + Clone + Hash> Load<P
         Some(next_poll_at)
     }
 
-    fn hand_over(&self, successor: NodeId) -> Option<P::Request> {
+    fn transfer_request(&self, successor: NodeId) -> Option<P::Request> {
         Some(Request::Transfer(successor).into())
     }
 

@@ -201,7 +201,7 @@ where
         }
     }
 
-    fn hand_over(&self, successor: NodeId) -> Option<P::Request> {
+    fn transfer_request(&self, successor: NodeId) -> Option<P::Request> {
         Some(Request::Transfer(successor))
     }
 

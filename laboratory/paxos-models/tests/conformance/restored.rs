@@ -220,7 +220,7 @@ fn checkpoints_restore_an_acceptor_after_any_four_calls() {
     }
 }
 
-/// A proposer's checkpoint must keep the ballot that it recalled when recovering from a lost disk. Otherwise, it could
+/// A proposer's checkpoint must keep the ballot that it obtained when recovering from a lost disk. Otherwise, it could
 /// reuse a ballot that it had opened before the loss.
 #[test]
 fn checkpoints_restore_a_proposer_after_disk_recovery() {

@@ -211,7 +211,7 @@ fn recovery_checks<P: SameInterfaceAs<Replica<char>> + Observed>(new_node: &impl
     let reports_chosen_slots = leader.has_sent(|message| matches!(message, Message::Promise { chosen: Slot(1), .. }));
 
     vec![
-        ("a_restart_without_data_is_another_life", uses_new_incarnation),
+        ("a_restart_without_data_is_another_incarnation", uses_new_incarnation),
         ("a_restart_restores_every_vote", restart_from(vote_records).node.memory().votes.len() == 1),
         ("a_node_without_its_data_promises_nothing", withholds_promise),
         ("a_promise_reports_its_first_slot", reports_chosen_slots),

@@ -155,7 +155,7 @@ impl Load<UpgradableNode> for UpgradeLoad {
         self.pending_restart.take()
     }
 
-    fn hand_over(&self, successor: NodeId) -> Option<Request> {
+    fn transfer_request(&self, successor: NodeId) -> Option<Request> {
         Some(Request::Transfer(successor))
     }
 

@@ -480,8 +480,7 @@ fn a_request_stops_only_at_a_later_value_that_is_known_to_be_chosen() {
 /// among the last `retain` slots.
 #[test]
 fn a_learner_keeps_slots_that_a_member_may_need() {
-    let cases =
-        (0..7).flat_map(|retain| (0..7).flat_map(move |upto| (0..7).map(move |everywhere| (retain, upto, everywhere))));
+    let cases = (0..7).flat_map(|retain| (0..7).flat_map(move |upto| (0..7).map(move |by_all| (retain, upto, by_all))));
     for (retain, upto, learned_by_all) in cases {
         let mut learner = Learner::new(quorums(), retain);
         learn(&mut learner, 0..5);
@@ -498,7 +497,7 @@ fn a_learner_keeps_slots_that_a_member_may_need() {
         let covered = if upto <= 5 { upto } else { 0 };
         let is_kept = |slot: u64| slot >= covered || (slot >= learned_by_all && 5 - slot <= retain);
         let first = (0..5).find(|slot| is_kept(*slot)).unwrap_or(5);
-        assert_eq!(learner.first(), Slot(first), "retain {retain}, upto {upto}, everywhere {learned_by_all}");
+        assert_eq!(learner.first(), Slot(first), "retain {retain}, upto {upto}, learned by all {learned_by_all}");
         assert!((0..5).all(|slot| learner.chosen(Slot(slot)).is_some() == (slot >= first)));
     }
 }

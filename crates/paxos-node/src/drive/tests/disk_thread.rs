@@ -190,7 +190,7 @@ impl Answers<ScriptedProcess> for PassThroughAnswers {
         request
     }
 
-    fn hand_over(&mut self) -> Option<Vec<Instruction>> {
+    fn transfer_request(&mut self) -> Option<Vec<Instruction>> {
         Some(vec![Instruction::Send(PEER, 77)])
     }
 
