@@ -29,7 +29,7 @@ pub struct Writer {
     /// Whether the disk has its own thread, so that the process can keep running during a job.
     has_disk_thread: bool,
     /// The policy for timeouts and pauses, based on recent sync durations.
-    syncs: SyncPolicy,
+    sync_policy: SyncPolicy,
     /// The records that the running sync covers, and their votes. If no sync is running, these votes can be sent.
     current_group: SyncGroup,
     /// The records that the next sync must cover, and their votes.
@@ -163,7 +163,7 @@ impl Writer {
         Self {
             node,
             has_disk_thread,
-            syncs: SyncPolicy::default(),
+            sync_policy: SyncPolicy::default(),
             current_group: SyncGroup::default(),
             next_group: SyncGroup::default(),
             stage: Stage::BetweenRounds,
@@ -257,7 +257,7 @@ impl Writer {
 
         let can_keep_running = self.has_disk_thread && activity != Activity::Stopping;
         let is_urgent = self.next_group.is_urgent || log.decides_alone;
-        self.wait_timeout = self.syncs.timeout(is_urgent).filter(|_| can_keep_running);
+        self.wait_timeout = self.sync_policy.timeout(is_urgent).filter(|_| can_keep_running);
         self.needs_checkpoint = log.is_long;
         self.is_writing_new_log |= log.is_long;
         self.pause_until = None;
@@ -295,12 +295,12 @@ impl Writer {
     pub fn on_job_finished(&mut self, now: Duration, outcome: JobOutcome) {
         self.stage = match (self.stage, outcome) {
             (Stage::Running(Job::Sync, _), JobOutcome::Synced(duration)) => {
-                self.syncs.synced(duration);
+                self.sync_policy.synced(duration);
                 self.current_group.unsynced_since = None;
                 self.current_group.bytes = 0;
                 // Records that arrived during this sync couldn't have been synced before now.
                 self.next_group.unsynced_since = self.next_group.unsynced_since.map(|_| now);
-                self.pause_until = (self.next_group.vote_count > 0).then(|| now + self.syncs.pause());
+                self.pause_until = (self.next_group.vote_count > 0).then(|| now + self.sync_policy.pause());
                 if self.is_writing_new_log { Stage::Ready(Job::WriteChunk) } else { Stage::BetweenRounds }
             }
             (Stage::Running(Job::WriteChunk, _), JobOutcome::ChunkWritten { is_complete, wants_snapshot }) => {

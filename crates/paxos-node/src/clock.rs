@@ -29,8 +29,8 @@ pub struct Clock<T> {
     rng: ChaCha8Rng,
     deadlines: BTreeMap<T, Instant>,
     /// Tracks the gaps between peers' messages, in order to extend the timers that wait for slow peers.
-    silence_tracker: MessageGaps,
-    /// The instant that the times passed to `silence_tracker` are measured from. It is set on first use.
+    message_gaps: MessageGaps,
+    /// The instant that the times passed to `message_gaps` are measured from. It is set on first use.
     epoch: Option<Instant>,
     /// Extends timers to suit the measured network and disk latency. If it is `None`, latency is ignored.
     pacing: Option<Pacing>,
@@ -45,7 +45,7 @@ impl<T: Value + Copy> Clock<T> {
             durations,
             rng,
             deadlines: BTreeMap::new(),
-            silence_tracker: MessageGaps::default(),
+            message_gaps: MessageGaps::default(),
             epoch: None,
             pacing: None,
         }
@@ -108,7 +108,7 @@ impl<T: Value + Copy> Clock<T> {
     ) -> RangeInclusive<Duration> {
         let Some(awaited) = awaited else { return configured_range };
         let elapsed = now - *self.epoch.get_or_insert(now);
-        self.silence_tracker.start_timer(awaited, elapsed, configured_range)
+        self.message_gaps.start_timer(awaited, elapsed, configured_range)
     }
 
     /// Records that a message has arrived from another node. The gaps between such messages determine how much to
@@ -116,13 +116,13 @@ impl<T: Value + Copy> Clock<T> {
     pub fn on_message(&mut self, awaited_senders: impl Fn(T) -> Option<Awaited>, now: Instant) {
         if let Some(timer) = self.deadlines.keys().find(|timer| awaited_senders(**timer) == Some(Awaited::Others)) {
             let elapsed = now - *self.epoch.get_or_insert(now);
-            self.silence_tracker.on_message(Awaited::Others, elapsed, &(self.durations)(*timer));
+            self.message_gaps.on_message(Awaited::Others, elapsed, &(self.durations)(*timer));
         }
     }
 
     /// Forgets the measured gaps between peers' messages, so that they no longer extend any timer.
     pub(crate) fn forget_silences(&mut self) {
-        self.silence_tracker = MessageGaps::default();
+        self.message_gaps = MessageGaps::default();
     }
 
     /// Shortens the timers that are waiting for `node`, so that they fire soon. Call this when that node's connection

@@ -373,7 +373,7 @@ impl Listener {
                 _ = ticker.tick() => outbound.push_frame(&[]),
                 () = sleep(PAST_REPORT_INTERVAL) => {} // check below whether the past has grown
                 () = ping_received.notified() => {
-                    let pong = Pong { sync: self.context.stats.pace().sync(), delay: self.message_delay };
+                    let pong = Pong { sync: self.context.stats.adaptive_timeouts().sync(), delay: self.message_delay };
                     let last_sync = self.context.stats.last_sync();
                     outbound.push(&(Past::NONE, pong, last_sync)).expect("a pong fits into a frame");
                     outbound.write_to(writer).await?; // flush now, because a `Past` must not share the pong's frame

@@ -131,7 +131,7 @@ pub struct Node<P: Process, A: Answers<P>> {
 /// A handle for sending requests to a running node. It can be used from any thread.
 pub struct Handle<P: Process, A: Answers<P>> {
     /// The sending end of the process's inbox.
-    postbox: MailboxSender<P, A>,
+    mailbox_sender: MailboxSender<P, A>,
     stats: Stats,
 }
 
@@ -181,7 +181,7 @@ where
         D: Disk<P::Record, Error: Into<Box<dyn Error + Send + Sync>>> + Send + 'static,
     {
         let Config { identity, listen, peers: addresses, durations, answers, key, seed, delay } = config;
-        let (postbox, inbox) = mailbox(MAX_INBOX_BYTES);
+        let (mailbox_sender, inbox) = mailbox(MAX_INBOX_BYTES);
         let id = identity.node;
         let protocol = identity.protocol.clone();
         // After a restart, messages are withheld for as long as a lease from the previous run may still be valid.
@@ -189,14 +189,14 @@ where
 
         let network_config = NetworkConfig { identity, listen, peers: addresses, key, seed, delay };
         let Connections { address, outbox, recipients, pasts: past_tracker, stats, network, relief_thread } =
-            network_config.start_connections(peers, Arc::new(postbox.clone()))?;
+            network_config.start_connections(peers, Arc::new(mailbox_sender.clone()))?;
 
         stats.lock().log_bytes = disk.len_bytes();
         let measured_disk = stats.measure(disk);
         let clock = Clock::new(seed, durations).with_pacing(Pacing::new(id, protocol, stats.clone()));
         let local =
             Local::new(inbox, clock, answers, MAX_BATCH_EVENTS).with_network(network).with_quarantine(quarantine);
-        let disk_postbox = postbox.clone();
+        let disk_sender = mailbox_sender.clone();
 
         let event_loop = move || {
             // The closure owns `local`, so the connections are closed even if it panics.
@@ -212,7 +212,7 @@ where
 
             let shared_disk = SharedDisk::new(&mut disk);
             let run_job = || shared_disk.run_pending_job();
-            let wake_loop = || disk_postbox.force_push(Input::DiskJobFinished);
+            let wake_loop = || disk_sender.force_push(Input::DiskJobFinished);
             with_disk_thread(id, &run_job, &wake_loop, &mut |disk_thread| {
                 let context = DriverContext::new(id, &mut outbox, &mut local, &mut observer);
                 drive::run_event_loop(&mut process, &shared_disk, Some(disk_thread), context)
@@ -229,7 +229,7 @@ where
         };
 
         let event_loop_thread = spawn_event_loop(id, Box::new(event_loop))?;
-        Ok(Self { address, handle: Handle { postbox, stats }, event_loop_thread, relief_thread })
+        Ok(Self { address, handle: Handle { mailbox_sender, stats }, event_loop_thread, relief_thread })
     }
 }
 
@@ -275,7 +275,7 @@ impl<P: Process, A: Answers<P>> Handle<P, A> {
         A::Ask: Serialize,
     {
         let bytes = clients::check_request_size(&request)?;
-        self.postbox.ask(request, bytes)
+        self.mailbox_sender.ask(request, bytes)
     }
 
     /// Like [`Handle::ask`], but the caller supplies the request's size in `bytes`, which may exceed a frame. The
@@ -285,7 +285,7 @@ impl<P: Process, A: Answers<P>> Handle<P, A> {
     ///
     /// Returns [`AskError::Busy`] if the process's inbox is full.
     pub fn ask_sized(&self, request: A::Ask, bytes: usize) -> Result<oneshot::Receiver<A::Reply>, AskError> {
-        self.postbox.ask(request, bytes)
+        self.mailbox_sender.ask(request, bytes)
     }
 
     /// Calls `inspect` with a reference to the process, on the process's thread and between two steps. The node does
@@ -296,13 +296,13 @@ impl<P: Process, A: Answers<P>> Handle<P, A> {
     ///
     /// Returns [`AskError::Busy`] if the process's inbox is full.
     pub fn visit(&self, inspect: impl FnOnce(&P) + Send + 'static) -> Result<(), AskError> {
-        if self.postbox.inspect(Box::new(inspect)) { Ok(()) } else { Err(AskError::Busy) }
+        if self.mailbox_sender.inspect(Box::new(inspect)) { Ok(()) } else { Err(AskError::Busy) }
     }
 
     /// Asks the node to stop once it has handled all earlier requests. The node syncs its records and closes its
     /// connections.
     pub fn stop(&self) {
-        self.postbox.stop();
+        self.mailbox_sender.stop();
     }
 
     /// Returns the node's statistics.
@@ -314,7 +314,7 @@ impl<P: Process, A: Answers<P>> Handle<P, A> {
     /// Returns the number of messages and requests that are queued for the process.
     #[must_use]
     pub fn waiting(&self) -> usize {
-        self.postbox.waiting()
+        self.mailbox_sender.waiting()
     }
 
     /// Returns the number of incoming and outgoing messages that have been dropped, usually because a queue was full.
@@ -326,7 +326,7 @@ impl<P: Process, A: Answers<P>> Handle<P, A> {
 
 impl<P: Process, A: Answers<P>> Clone for Handle<P, A> {
     fn clone(&self) -> Self {
-        Self { postbox: self.postbox.clone(), stats: self.stats.clone() }
+        Self { mailbox_sender: self.mailbox_sender.clone(), stats: self.stats.clone() }
     }
 }
 

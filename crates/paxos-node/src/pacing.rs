@@ -42,7 +42,7 @@ impl Pacing {
     /// Records that a timer expired before `wait` was satisfied. A failed ballot increases the backoff, and any other
     /// timeout decreases it.
     pub(crate) fn record_timeout(&self, wait: Wait) {
-        self.stats.pace().fired(wait);
+        self.stats.adaptive_timeouts().fired(wait);
     }
 
     /// Returns the range of durations for a timer that is set at `now`, extending `configured_range` if necessary. Logs
@@ -54,11 +54,12 @@ impl Pacing {
         configured_range: RangeInclusive<Duration>,
         now: Instant,
     ) -> RangeInclusive<Duration> {
-        let mut pace = self.stats.pace();
-        let range = pace.start_timer(self.node, wait, is_quorum, configured_range.clone());
+        let mut adaptive_timeouts = self.stats.adaptive_timeouts();
+        let range = adaptive_timeouts.start_timer(self.node, wait, is_quorum, configured_range.clone());
         let is_extended = range != configured_range;
-        let slowdown = is_extended.then(|| (pace.of_quorum(self.node, is_quorum), pace.failed_ballots()));
-        drop(pace);
+        let slowdown = is_extended
+            .then(|| (adaptive_timeouts.of_quorum(self.node, is_quorum), adaptive_timeouts.failed_ballots()));
+        drop(adaptive_timeouts);
 
         if let Some((quorum_delay, failed_ballots)) = slowdown {
             // From the second failed ballot on, the range includes a backoff that the measured delay doesn't reflect.

@@ -16,7 +16,7 @@ use crate::Disk;
 pub struct Stats {
     counts: Arc<Mutex<Counts>>,
     /// The measured round-trip and sync times.
-    pace: Arc<Mutex<AdaptiveTimeouts>>,
+    adaptive_timeouts: Arc<Mutex<AdaptiveTimeouts>>,
     /// When the sync that is in progress started, if there is one.
     sync_started_at: Arc<Mutex<Option<Instant>>>,
 }
@@ -114,7 +114,7 @@ impl Stats {
         let peers = peers.into_iter().map(|peer| (peer, PeerCounts::default())).collect();
         Self {
             counts: Arc::new(Mutex::new(Counts { peers, ..Counts::default() })),
-            pace: Arc::default(),
+            adaptive_timeouts: Arc::default(),
             sync_started_at: Arc::default(),
         }
     }
@@ -129,19 +129,19 @@ impl Stats {
     /// this node, whichever is longer.
     #[must_use]
     pub fn delay(&self) -> Delay {
-        self.pace().slowest()
+        self.adaptive_timeouts().slowest()
     }
 
     /// Returns the [`Delay::last_sync`] that `peer` has reported, if it is connected.
     #[must_use]
     pub fn last_sync_of(&self, peer: NodeId) -> Option<Duration> {
-        self.pace().of_peer(peer).map(|delay| delay.last_sync)
+        self.adaptive_timeouts().of_peer(peer).map(|delay| delay.last_sync)
     }
 
     /// Returns the duration of this node's last sync, or of the one in progress if that is longer.
     pub(crate) fn last_sync(&self) -> Duration {
         let in_progress = self.sync_started_at().map_or(Duration::ZERO, |start| start.elapsed());
-        self.pace().last_sync().max(in_progress)
+        self.adaptive_timeouts().last_sync().max(in_progress)
     }
 
     fn sync_started_at(&self) -> MutexGuard<'_, Option<Instant>> {
@@ -150,8 +150,8 @@ impl Stats {
 
     /// Locks the measured round-trip and sync times. The connections and the disk update them, and the timers adapt to
     /// them.
-    pub(crate) fn pace(&self) -> MutexGuard<'_, AdaptiveTimeouts> {
-        self.pace.lock().expect("the lock is never poisoned")
+    pub(crate) fn adaptive_timeouts(&self) -> MutexGuard<'_, AdaptiveTimeouts> {
+        self.adaptive_timeouts.lock().expect("the lock is never poisoned")
     }
 
     /// Locks the counters for an update. The lock is cheap because it is only ever held briefly.
@@ -205,7 +205,7 @@ impl<R, D: Disk<R>> Disk<R> for Measured<D> {
         *self.stats.sync_started_at() = Some(start);
         self.disk.sync()?;
         let elapsed = start.elapsed();
-        self.stats.pace().synced(elapsed);
+        self.stats.adaptive_timeouts().synced(elapsed);
         *self.stats.sync_started_at() = None;
 
         let mut counts = self.stats.lock();

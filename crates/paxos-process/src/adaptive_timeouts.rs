@@ -222,27 +222,27 @@ mod tests {
     const MS: Duration = Duration::from_millis(1);
 
     /// The shortest timer duration of node 2 in a cluster of three, in milliseconds.
-    fn min_timeout_ms(pace: &mut AdaptiveTimeouts, wait: Wait) -> u128 {
-        pace.start_timer(NodeId(2), wait, &|nodes| nodes.len() >= 2, 200 * MS..=400 * MS).start().as_millis()
+    fn min_timeout_ms(timeouts: &mut AdaptiveTimeouts, wait: Wait) -> u128 {
+        timeouts.start_timer(NodeId(2), wait, &|nodes| nodes.len() >= 2, 200 * MS..=400 * MS).start().as_millis()
     }
 
     #[test]
     fn a_slow_peer_counts_only_if_the_quorum_needs_it() {
-        let mut pace = AdaptiveTimeouts::default();
-        pace.measured(NodeId(1), Some(Delay::new(1_000 * MS, Duration::ZERO)));
-        pace.measured(NodeId(3), Some(Delay::new(MS, MS)));
-        assert_eq!(min_timeout_ms(&mut pace, Wait::Leader), 200);
+        let mut timeouts = AdaptiveTimeouts::default();
+        timeouts.measured(NodeId(1), Some(Delay::new(1_000 * MS, Duration::ZERO)));
+        timeouts.measured(NodeId(3), Some(Delay::new(MS, MS)));
+        assert_eq!(min_timeout_ms(&mut timeouts, Wait::Leader), 200);
 
-        pace.measured(NodeId(3), None);
-        assert_eq!([Wait::Contact, Wait::Leader].map(|wait| min_timeout_ms(&mut pace, wait)), [3_000, 5_000]);
+        timeouts.measured(NodeId(3), None);
+        assert_eq!([Wait::Contact, Wait::Leader].map(|wait| min_timeout_ms(&mut timeouts, wait)), [3_000, 5_000]);
     }
 
     #[test]
     fn one_slow_sync_is_a_stall_but_two_mean_a_slow_disk() {
-        let mut pace = AdaptiveTimeouts::default();
+        let mut timeouts = AdaptiveTimeouts::default();
         let timeout_after_sync = |millis| {
-            pace.synced(millis * MS);
-            min_timeout_ms(&mut pace, Wait::Contact)
+            timeouts.synced(millis * MS);
+            min_timeout_ms(&mut timeouts, Wait::Contact)
         };
 
         assert_eq!([900, 1, 900, 900, 1, 1, 1].map(timeout_after_sync), [200, 200, 200, 4_500, 1_125, 281, 200]);
@@ -250,15 +250,15 @@ mod tests {
 
     #[test]
     fn only_failed_ballots_back_off_and_a_known_leader_resets_the_backoff() {
-        let mut pace = AdaptiveTimeouts::default();
+        let mut timeouts = AdaptiveTimeouts::default();
         let mut timeout_after_firing = |wait| {
-            pace.fired(wait);
-            min_timeout_ms(&mut pace, Wait::Probe)
+            timeouts.fired(wait);
+            min_timeout_ms(&mut timeouts, Wait::Probe)
         };
 
         assert_eq!([Wait::Probe; 9].map(&mut timeout_after_firing), [200; 9]);
         assert_eq!([Wait::Ballot; 6].map(&mut timeout_after_firing), [200, 400, 800, 1_600, 3_200, 3_200]);
         assert_eq!(timeout_after_firing(Wait::Probe), 1_600);
-        assert_eq!([Wait::Leader, Wait::Probe].map(|wait| min_timeout_ms(&mut pace, wait)), [200; 2]);
+        assert_eq!([Wait::Leader, Wait::Probe].map(|wait| min_timeout_ms(&mut timeouts, wait)), [200; 2]);
     }
 }

@@ -98,11 +98,11 @@ mod tests {
     /// Returns the shortest and longest timer duration after a series of signs of life. Each item of `gaps` is the
     /// sending node and the time since the previous sign of life. All times are in milliseconds.
     fn timeout_after(gaps: impl IntoIterator<Item = (u8, u32)>) -> (u128, u128) {
-        let mut silence = MessageGaps::default();
+        let mut message_gaps = MessageGaps::default();
         let mut now = Duration::ZERO;
         let timeouts = [(1, 0)].into_iter().chain(gaps).map(|(node, gap_ms)| {
             now += gap_ms * MS;
-            silence.start_timer(Awaited::Node(NodeId(node)), now, 200 * MS..=400 * MS)
+            message_gaps.start_timer(Awaited::Node(NodeId(node)), now, 200 * MS..=400 * MS)
         });
         let last_timeout = timeouts.last().unwrap();
         (last_timeout.start().as_millis(), last_timeout.end().as_millis())
@@ -120,14 +120,14 @@ mod tests {
 
     #[test]
     fn a_leader_measures_the_gaps_between_messages_not_between_timers() {
-        let mut silence = MessageGaps::default();
+        let mut message_gaps = MessageGaps::default();
         let base = 200 * MS..=400 * MS;
 
-        silence.on_message(Awaited::Others, Duration::ZERO, &base);
-        assert_eq!(silence.start_timer(Awaited::Others, 100 * MS, base.clone()), base);
+        message_gaps.on_message(Awaited::Others, Duration::ZERO, &base);
+        assert_eq!(message_gaps.start_timer(Awaited::Others, 100 * MS, base.clone()), base);
 
-        silence.on_message(Awaited::Others, 150 * MS, &base);
-        assert_eq!(silence.start_timer(Awaited::Others, 500 * MS, base), 450 * MS..=650 * MS);
+        message_gaps.on_message(Awaited::Others, 150 * MS, &base);
+        assert_eq!(message_gaps.start_timer(Awaited::Others, 500 * MS, base), 450 * MS..=650 * MS);
     }
 
     #[test]

@@ -28,7 +28,6 @@
 //! it has lost its data.
 
 mod adaptive_timers;
-mod aim;
 mod batch;
 mod conditions;
 mod cores;
@@ -47,6 +46,7 @@ mod random_faults;
 mod shrink;
 mod storage;
 mod syncing;
+mod targeted_fault_kinds;
 mod targeted_faults;
 
 use std::{fmt, hash::Hash, mem::discriminant, ops::RangeInclusive, time::Duration};
@@ -57,7 +57,6 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use crate::{ChoiceOf, Happening, Invariant, Packet, Setting, Watch, World};
 
-pub use aim::TargetedFault;
 pub use conditions::{Conditions, Costs, DiskFaults, Hardware};
 pub use counts::{Counts, Kind};
 pub(crate) use crashes::keeps_promises_and_votes;
@@ -68,6 +67,7 @@ use links::Links;
 pub use machine::Work;
 pub use shrink::shrink;
 pub use storage::{Reopen, Storage};
+pub use targeted_fault_kinds::TargetedFault;
 
 /// The system under test: a protocol, together with everything that the simulator needs to run it.
 pub trait System {
@@ -116,7 +116,7 @@ pub trait System {
     }
 
     /// The targeted faults to inject in addition to the random faults in the [`Conditions`].
-    fn aims(&self) -> &[TargetedFault] {
+    fn targeted_faults(&self) -> &[TargetedFault] {
         &[]
     }
 
@@ -135,9 +135,9 @@ pub trait System {
 
     /// Whether a node keeps handling events while a slow disk syncs, as a real node does (see
     /// [`SyncPolicy`](paxos_process::SyncPolicy)). If so, a leader also [transfers leadership](Load::transfer_request) when
-    /// its disk falls behind. By default this is enabled only in runs with [targeted faults](Self::aims).
+    /// its disk falls behind. By default this is enabled only in runs with [targeted faults](Self::targeted_faults).
     fn works_during_syncs(&self) -> bool {
-        !self.aims().is_empty()
+        !self.targeted_faults().is_empty()
     }
 
     /// The longest configured election timeout, or `None` to skip the check on the length of outages. The check

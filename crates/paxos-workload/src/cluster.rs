@@ -52,7 +52,7 @@ pub struct Mix {
     /// Whether the replicas of a log each encode their snapshots differently. These snapshots also span several chunks.
     pub unlike: bool,
     /// Targeted faults, which strike at rare moments. If there are any, the workload targets its requests too.
-    pub aims: Vec<TargetedFault>,
+    pub targeted_faults: Vec<TargetedFault>,
     /// Whether the run checks how long its outages last. This requires a leader-based log.
     pub judges_outages: bool,
 }
@@ -82,7 +82,7 @@ impl<F, L> Cluster<F, L> {
     /// the number of choices that a run may make.
     #[must_use]
     pub fn mixed(self, mix: Mix) -> Self {
-        let choices = self.limits.choices * if mix.aims.is_empty() { 1 } else { 2 };
+        let choices = self.limits.choices * if mix.targeted_faults.is_empty() { 1 } else { 2 };
         Self { mix, limits: Limits { choices, ..self.limits }, ..self }
     }
 
@@ -151,14 +151,14 @@ where
     }
 
     /// Returns the targeted faults.
-    fn aims(&self) -> &[TargetedFault] {
-        &self.mix.aims
+    fn targeted_faults(&self) -> &[TargetedFault] {
+        &self.mix.targeted_faults
     }
 
     /// Whether timeouts adapt to measured delays. Adaptive timeouts grow longer and make elections rarer, so they are
     /// enabled only in the runs that test them.
     fn measures_delays(&self) -> bool {
-        self.mix.aims.contains(&TargetedFault::DiskStall)
+        self.mix.targeted_faults.contains(&TargetedFault::DiskStall)
     }
 
     /// Returns the longest election timeout of any node, or `None` if the run doesn't check how long outages last.

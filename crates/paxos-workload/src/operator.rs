@@ -45,7 +45,7 @@ struct Strategy {
 
 impl Operator {
     /// Picks a random strategy for a run with targeted faults.
-    pub fn aim(&mut self, rng: &mut ChaCha8Rng) {
+    pub fn pick_strategy(&mut self, rng: &mut ChaCha8Rng) {
         self.strategy =
             Strategy { only_grows: rng.random_bool(0.6), waits_for_fault: rng.random_bool(0.7), uses_all_rules: true };
     }

@@ -133,7 +133,7 @@ fn run_on_cluster(
         started_at: Instant::now(),
         clients: Clients::new(setting, protocol.has_leader(), seed),
         protocol,
-        agenda: EventQueue::new(),
+        event_queue: EventQueue::new(),
         response_counts: BTreeMap::new(),
         baseline_client_cpu_time: None,
         work_before_crash: vec![Ok(NO_WORK); setting.nodes.len()],
@@ -159,7 +159,7 @@ struct RealRunner<'a> {
     retry_delay: Time,
     started_at: Instant,
     clients: Clients,
-    agenda: EventQueue<StepEvent>,
+    event_queue: EventQueue<StepEvent>,
     /// The number of responses from each node since the measurement started.
     response_counts: BTreeMap<NodeId, u64>,
     /// The clients' CPU time at the start of the measurement.
@@ -177,7 +177,7 @@ impl RealRunner<'_> {
     /// reached.
     fn poll(&mut self, deadline: Time) {
         let now = self.now();
-        if let Some((_, event)) = self.agenda.next_before(now) {
+        if let Some((_, event)) = self.event_queue.next_before(now) {
             match event {
                 StepEvent::Wake(alarm) => self.with_clients(|clients| clients.on_alarm(alarm)),
                 StepEvent::Fault(fault) => self.apply_fault(&fault),
@@ -191,7 +191,7 @@ impl RealRunner<'_> {
         }
 
         self.connections.flush();
-        let wake_at = self.agenda.next_at().map_or(deadline, |at| at.min(deadline));
+        let wake_at = self.event_queue.next_at().map_or(deadline, |at| at.min(deadline));
         // `connections` keeps the channel open, so the only possible error is a timeout.
         if let Ok(first_batch) = self.responses.recv_timeout(Duration::from_nanos(wake_at.saturating_sub(now))) {
             let queued: Vec<_> = self.responses.try_iter().flatten().collect();
@@ -280,7 +280,7 @@ impl RealRunner<'_> {
                 *self.response_counts.entry(node).or_default() += 1;
                 self.with_clients(|clients| clients.on_response(node, token, reply));
             }
-            None => self.agenda.enter(self.now() + self.retry_delay, StepEvent::Wake(Alarm::Retry(token))),
+            None => self.event_queue.enter(self.now() + self.retry_delay, StepEvent::Wake(Alarm::Retry(token))),
         }
     }
 }
@@ -299,7 +299,7 @@ impl Runner for RealRunner<'_> {
     }
 
     fn schedule(&mut self, at: Time, event: StepEvent) {
-        self.agenda.enter(at, event);
+        self.event_queue.enter(at, event);
     }
 
     fn send_request(&mut self, _: Region, node: NodeId, token: u64, request: Ask) {
@@ -312,7 +312,7 @@ impl Runner for RealRunner<'_> {
             check_interrupted(self.stop)?;
             let now = self.now();
             // Events that were due by the deadline still happen, however late, so that every operation starts.
-            if now >= deadline && self.agenda.next_at().is_none_or(|next| next > deadline) {
+            if now >= deadline && self.event_queue.next_at().is_none_or(|next| next > deadline) {
                 return Ok(false);
             }
 

@@ -77,7 +77,7 @@ pub(super) fn run(flags: &Flags, folder: &LabFolder) -> anyhow::Result<ExitCode>
         Ok(executable) => {
             let run_dir = folder.path.join("runs/cluster");
             recreate_dir(&run_dir).with_context(|| format!("cannot create {}", run_dir.display()))?;
-            let nodes = Nodes::new(executable, &run_dir, Duration::from_secs(flags.patience), stop)?;
+            let nodes = Nodes::new(executable, &run_dir, Duration::from_secs(flags.deadline), stop)?;
             run_scenario(&Scenario::new(nodes, print), &run_dir, &mut json_report)?
         }
         Err(_) => Some("your code does not compile (see the compiler's errors)".to_owned()),

@@ -21,7 +21,7 @@ use paxos_sim::timed::EventQueue;
 pub(crate) struct Clock {
     now: Cell<Duration>,
     /// The scheduled wake-ups, ordered by time.
-    agenda: RefCell<EventQueue<TaskId>>,
+    event_queue: RefCell<EventQueue<TaskId>>,
     /// The future of each task, or `None` if the task has finished or is currently being polled.
     tasks: RefCell<Vec<Option<TaskFuture>>>,
     current_task: Cell<TaskId>,
@@ -65,7 +65,7 @@ impl Clock {
     /// Advances the time to the next wake-up, and runs that task until it waits again.
     pub(crate) fn step(&self) {
         let (wake_nanos, task) =
-            self.agenda.borrow_mut().next_before(u64::MAX).expect("every waiting task has a deadline");
+            self.event_queue.borrow_mut().next_before(u64::MAX).expect("every waiting task has a deadline");
         self.now.set(Duration::from_nanos(wake_nanos));
         self.current_task.set(task);
 
@@ -115,7 +115,7 @@ impl Clock {
 
     fn schedule_wake_up(&self, task: TaskId, time: Duration) {
         let wake_nanos = time.max(self.now()).as_nanos() as u64;
-        self.agenda.borrow_mut().enter(wake_nanos, task);
+        self.event_queue.borrow_mut().enter(wake_nanos, task);
     }
 }
 

@@ -115,8 +115,8 @@ fn plan_from_flags(flags: &Sweep) -> anyhow::Result<Plan> {
         nodes: flags.nodes,
         spare: flags.spare,
         features: features.transpose().map_err(invalid)?,
-        // `--faults` lists the kinds of random faults and the targeted faults ("aims").
-        faults: flags.faults.clone().map(|sweep_flags::Faults(kinds, aims)| Faults { kinds, aims }),
+        // `--faults` lists the kinds of random faults and the targeted faults.
+        faults: flags.faults.clone().map(|sweep_flags::Faults(kinds, targeted)| Faults { kinds, targeted }),
         max_fault_duration: flags.failing,
         is_traced: flags.trace.is_some(),
     };

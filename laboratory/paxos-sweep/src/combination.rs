@@ -42,7 +42,7 @@ pub struct Faults {
     /// The faults that strike at random times.
     pub kinds: Vec<Kind>,
     /// The targeted faults, which strike at specific rare moments.
-    pub aims: Vec<TargetedFault>,
+    pub targeted: Vec<TargetedFault>,
 }
 
 impl Combination {
@@ -73,7 +73,7 @@ impl Combination {
 impl fmt::Display for Faults {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let random_faults = self.kinds.iter().map(|kind| kind.word());
-        let targeted_faults = self.aims.iter().map(|aim| aim.word().to_owned());
+        let targeted_faults = self.targeted.iter().map(|fault| fault.word().to_owned());
         f.write_str(&comma_separated(random_faults.chain(targeted_faults)))
     }
 }

@@ -1,6 +1,6 @@
 //! The settings that all runs of a *sweep* (a simulation of many seeds) share, and how each seed picks the rest.
 //!
-//! An *aim* is a targeted fault, which waits for a rare moment to strike. A *mutant* is a version of the code with a
+//! A *targeted fault* waits for a rare moment to strike. A *mutant* is a version of the code with a
 //! deliberate bug, and the *host* is the logic that nodes, clients and tools run around a protocol.
 
 use std::time::Duration;
@@ -48,21 +48,24 @@ impl Plan {
     ///
     /// Returns a message for the user if they aren't.
     pub fn check(&self) -> Result<(), String> {
-        if let Some(aim) = self.faults.iter().flat_map(|faults| &faults.aims).find(|aim| !self.allows_aim(**aim)) {
-            return Err(format!("cannot use --faults {}: this mutant doesn't support that fault", aim.word()));
+        if let Some(fault) =
+            self.faults.iter().flat_map(|faults| &faults.targeted).find(|fault| !self.allows_targeted(**fault))
+        {
+            return Err(format!("cannot use --faults {}: this mutant doesn't support that fault", fault.word()));
         }
 
         if self.protocol.as_deref() == Some("small")
-            && self.faults.iter().any(|faults| faults.aims.contains(&TargetedFault::OldCopy))
+            && self.faults.iter().any(|faults| faults.targeted.contains(&TargetedFault::OldCopy))
         {
             return Err("cannot use --faults old-copy: paxos-small can't detect an outdated copy of a disk".to_owned());
         }
 
         if self.protocol.as_deref().is_some_and(is_host)
-            && let Some(Faults { kinds, aims }) = &self.faults
-            && (kinds.iter().any(|kind| !FAULTS.contains(kind)) || aims.iter().any(|aim| !HOST_AIMS.contains(aim)))
+            && let Some(Faults { kinds, targeted }) = &self.faults
+            && (kinds.iter().any(|kind| !FAULTS.contains(kind))
+                || targeted.iter().any(|fault| !HOST_TARGETED_FAULTS.contains(fault)))
         {
-            let supported = Faults { kinds: FAULTS.into(), aims: HOST_AIMS.into() };
+            let supported = Faults { kinds: FAULTS.into(), targeted: HOST_TARGETED_FAULTS.into() };
             return Err(format!(
                 "cannot use these --faults with the host simulation\nnote: it supports only {supported}"
             ));
@@ -137,7 +140,7 @@ impl Plan {
         // Make the random choices first, whether or not the plan overrides them.
         let mut rng = rng_stream(seed, RandomPart::FeaturesAndSize);
         let random_focus = FOCUS_CHOICES.choose(&mut rng).copied().flatten();
-        let focus = random_focus.filter(|aim| self.allows_aim(*aim) && !is_host(&protocol));
+        let focus = random_focus.filter(|fault| self.allows_targeted(*fault) && !is_host(&protocol));
 
         // The features that only a few services support use their own streams, so that they don't affect the other
         // services' runs.
@@ -167,11 +170,11 @@ impl Plan {
 
         let mut faults = self.pick_faults(seed, focus);
         if protocol == "small" {
-            faults.aims.retain(|aim| *aim != TargetedFault::OldCopy);
+            faults.targeted.retain(|fault| *fault != TargetedFault::OldCopy);
         }
         if is_host(&protocol) {
             faults.kinds.retain(|kind| FAULTS.contains(kind));
-            faults.aims.retain(|aim| HOST_AIMS.contains(aim));
+            faults.targeted.retain(|fault| HOST_TARGETED_FAULTS.contains(fault));
         }
 
         let mutant = self.mutant.clone();
@@ -190,18 +193,20 @@ impl Plan {
     /// [`Conditions::swarm`](paxos_sim::timed::Conditions::swarm) later selects.
     fn pick_faults(&self, seed: u64, focus: Option<TargetedFault>) -> Faults {
         let mut rng = rng_stream(seed, RandomPart::Faults);
-        let aim_probability = if focus.is_some() { 0.1 } else { 0.3 };
-        let mut aims = TargetedFault::ALL.to_vec();
-        aims.retain(|aim| (rng.random_bool(aim_probability) && self.allows_aim(*aim)) || focus == Some(*aim));
+        let targeted_probability = if focus.is_some() { 0.1 } else { 0.3 };
+        let mut targeted = TargetedFault::ALL.to_vec();
+        targeted.retain(|fault| {
+            (rng.random_bool(targeted_probability) && self.allows_targeted(*fault)) || focus == Some(*fault)
+        });
 
         if let Some(allowed) = &self.faults {
-            aims.retain(|aim| allowed.aims.contains(aim));
-            return Faults { kinds: allowed.kinds.clone(), aims };
+            targeted.retain(|fault| allowed.targeted.contains(fault));
+            return Faults { kinds: allowed.kinds.clone(), targeted };
         }
 
         let kind_probability = if focus.is_some() { 0.1 } else { 1.0 };
         let kinds = Kind::FAULTS.into_iter().filter(|_| rng.random_bool(kind_probability)).collect();
-        Faults { kinds, aims }
+        Faults { kinds, targeted }
     }
 
     /// Returns whether the plan forces `feature` on or off in all runs, or `None` if the seed decides.
@@ -226,13 +231,13 @@ impl Plan {
     /// Whether the plan's mutant, if any, can run with this targeted fault. A mutant from `paxos-mutants` doesn't
     /// report what its replica has stored, so it can't detect an old copy of a disk. With disk stalls,
     /// [`SweepMutant::X2`] would lengthen all timers, which is a different bug.
-    fn allows_aim(&self, aim: TargetedFault) -> bool {
+    fn allows_targeted(&self, fault: TargetedFault) -> bool {
         if self.mutant.as_deref() == Some("X2") {
-            return aim != TargetedFault::DiskStall;
+            return fault != TargetedFault::DiskStall;
         }
 
         let mutant = self.mutant.as_deref().and_then(|name| name.parse::<Mutant>().ok());
-        mutant.is_none_or(|mutant| mutant.tuning() != Tuning::NONE && aim != TargetedFault::OldCopy)
+        mutant.is_none_or(|mutant| mutant.tuning() != Tuning::NONE && fault != TargetedFault::OldCopy)
     }
 
     /// Whether the plan runs a mutant from `paxos-mutants`, as opposed to the correct code or a [`SweepMutant`].
@@ -270,4 +275,4 @@ const FOCUS_CHOICES: [Option<TargetedFault>; 7] = [
     Some(TargetedFault::DiskStall),
 ];
 /// The targeted faults that the host simulation supports.
-const HOST_AIMS: [TargetedFault; 2] = [TargetedFault::OldCopy, TargetedFault::PowerCut];
+const HOST_TARGETED_FAULTS: [TargetedFault; 2] = [TargetedFault::OldCopy, TargetedFault::PowerCut];

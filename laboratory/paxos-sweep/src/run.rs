@@ -48,7 +48,10 @@ impl Combination {
 
     /// Returns the faults that the seed actually selects from the allowed ones.
     pub(crate) fn selected_faults(&self) -> Faults {
-        Faults { kinds: with_system(self, |system| self.conditions(system).faults()), aims: self.faults.aims.clone() }
+        Faults {
+            kinds: with_system(self, |system| self.conditions(system).faults()),
+            targeted: self.faults.targeted.clone(),
+        }
     }
 
     /// Picks the run's delays and random faults, within the limits that this combination sets.

@@ -57,9 +57,9 @@ impl Combination {
             Self { features, spare, ..self.clone() }
         });
 
-        let with_fewer_targeted_faults = self.faults.aims.iter().map(|aim| {
+        let with_fewer_targeted_faults = self.faults.targeted.iter().map(|fault| {
             let mut candidate = self.clone();
-            candidate.faults.aims.retain(|other| other != aim);
+            candidate.faults.targeted.retain(|other| other != fault);
             candidate
         });
 

@@ -214,7 +214,7 @@ fn configure_cluster<F, L>(combination: &Combination, cluster: Cluster<F, L>) ->
         elections: election_timeouts,
         without_snapshots: !combination.has_feature(Feature::Snapshots),
         unlike: combination.has_feature(Feature::Unlike),
-        aims: combination.faults.aims.clone(),
+        targeted_faults: combination.faults.targeted.clone(),
         judges_outages: checks_outages,
     };
     cluster.with(combination.quorums()).spare(combination.spare).mixed(mix)

@@ -1,6 +1,6 @@
 //! Runs *sweeps* (simulations of many seeds) with the seeds of the long checks. The correct code must pass every seed,
 //! and each *mutant* (a deliberate bug, with a code such as X1 or L12) must fail at least one. Unless `PAXOS_FULL` is
-//! set, the correct code runs only a tenth of the seeds. An *aim* is a targeted fault.
+//! set, the correct code runs only a tenth of the seeds.
 
 use std::{collections::BTreeMap, ops::Range};
 
@@ -40,8 +40,8 @@ fn assert_sweep_passes(protocol: Option<&str>) -> BTreeMap<&'static str, u64> {
         let outcome = combination.run(ExtraOutputs::default());
         assert_eq!(outcome.violation, None, "cargo paxos sweep {}", combination.flags());
 
-        let aim_counts = TargetedFault::ALL.iter().map(|aim| (aim.name(), outcome.counts.of_aim(*aim)));
-        for (name, count) in aim_counts.chain(outcome.tally) {
+        let targeted_counts = TargetedFault::ALL.iter().map(|fault| (fault.name(), outcome.counts.of_targeted(*fault)));
+        for (name, count) in targeted_counts.chain(outcome.tally) {
             *event_counts.entry(name).or_default() += count;
         }
     }
@@ -52,9 +52,9 @@ fn assert_sweep_passes(protocol: Option<&str>) -> BTreeMap<&'static str, u64> {
 fn a_sweep_of_all_services_passes_and_covers_every_feature() {
     let event_counts = assert_sweep_passes(None);
 
-    let aim_names = TargetedFault::ALL.iter().map(|aim| aim.name());
+    let targeted_names = TargetedFault::ALL.iter().map(|fault| fault.name());
     let feature_names = Feature::ALL.map(Feature::counter_name);
-    for name in aim_names.chain(feature_names).chain(["changes of the voters"]) {
+    for name in targeted_names.chain(feature_names).chain(["changes of the voters"]) {
         assert!(event_counts[name] > 0, "no {name}");
     }
 }
@@ -73,14 +73,15 @@ fn the_mutated_services_pass_without_their_mutants() {
 #[test]
 fn each_service_survives_a_power_cut_during_a_sync() {
     for (protocol, _) in SERVICES {
-        let faults = Some(Faults { kinds: vec![Kind::Crashed, Kind::AllCrashed], aims: vec![TargetedFault::PowerCut] });
+        let faults =
+            Some(Faults { kinds: vec![Kind::Crashed, Kind::AllCrashed], targeted: vec![TargetedFault::PowerCut] });
         let plan = Plan { protocol: Some(protocol.to_owned()), faults, ..Plan::default() };
-        let runs = (0..300).map(|seed| plan.combination_for(seed)).filter(|run| !run.faults.aims.is_empty());
+        let runs = (0..300).map(|seed| plan.combination_for(seed)).filter(|run| !run.faults.targeted.is_empty());
 
         let passes_with_power_cut = |run: &Combination| {
             let outcome = run.run(ExtraOutputs::default());
             assert_eq!(outcome.violation, None, "cargo paxos sweep {}", run.flags());
-            outcome.counts.of_aim(TargetedFault::PowerCut) > 0
+            outcome.counts.of_targeted(TargetedFault::PowerCut) > 0
                 || outcome.tally.iter().any(|(name, _)| *name == TargetedFault::PowerCut.name())
         };
 
@@ -165,7 +166,7 @@ fn detects_a_message_that_overtakes_an_overdue_lease_timer() {
 fn detects_a_node_that_runs_on_an_old_copy_of_its_disk() {
     let (run, violation) = first_failure(SweepMutant::X3);
     assert_eq!(violation, Violation::Invariant(Invariant::DurableBeforeVote));
-    assert!(run.shrunk(&violation, &mut || true).faults.aims.contains(&TargetedFault::OldCopy));
+    assert!(run.shrunk(&violation, &mut || true).faults.targeted.contains(&TargetedFault::OldCopy));
 }
 
 #[test]
@@ -202,9 +203,9 @@ fn detects_a_long_outage() {
 #[test]
 fn stalled_disks_cost_at_most_an_ordinary_election() {
     for protocol in ["multi", "raft"] {
-        let faults = Some(Faults { kinds: Vec::new(), aims: vec![TargetedFault::DiskStall] });
+        let faults = Some(Faults { kinds: Vec::new(), targeted: vec![TargetedFault::DiskStall] });
         let plan = Plan { protocol: Some(protocol.to_owned()), faults, ..Plan::default() };
-        let runs = (0..).map(|seed| plan.combination_for(seed)).filter(|run| !run.faults.aims.is_empty());
+        let runs = (0..).map(|seed| plan.combination_for(seed)).filter(|run| !run.faults.targeted.is_empty());
 
         for run in runs.take(if is_full_run() { 300 } else { 50 }) {
             assert_eq!(run.run(ExtraOutputs::default()).violation, None, "cargo paxos sweep {}", run.flags());
@@ -217,7 +218,7 @@ fn stalled_disks_cost_at_most_an_ordinary_election() {
 fn a_node_does_not_mistake_its_own_pause_for_a_slow_leader() {
     let run = Plan { protocol: Some("raft".to_owned()), ..Plan::default() }.combination_for(695);
 
-    assert_eq!(run.faults.aims, [TargetedFault::DiskStall]);
+    assert_eq!(run.faults.targeted, [TargetedFault::DiskStall]);
     assert_eq!(run.run(ExtraOutputs::default()).violation, None);
 }
 
@@ -249,20 +250,20 @@ fn every_pair_of_features_and_faults_occurs_together() {
         let plan = Plan { protocol: Some(protocol.to_owned()), ..Plan::default() };
         let enabled_names = |run: Combination| -> Vec<_> {
             let feature_names = run.features.iter().map(|feature| feature.name());
-            let aim_names = run.faults.aims.iter().map(|aim| aim.word());
+            let targeted_names = run.faults.targeted.iter().map(|fault| fault.word());
             let disk_loss = run.faults.kinds.contains(&Kind::Replaced).then_some("replaced");
-            feature_names.chain(aim_names).chain(disk_loss).collect()
+            feature_names.chain(targeted_names).chain(disk_loss).collect()
         };
         let runs: Vec<_> = (0..1_000).map(|seed| enabled_names(plan.combination_for(seed))).collect();
 
-        let supports_aim = |aim: &&str| match *aim {
+        let is_supported = |fault: &&str| match *fault {
             "old-copy" => protocol != "small",
             "power-cut" => true,
             _ => !protocol.starts_with("host"),
         };
         let feature_names = Feature::supported_by(protocol).iter().map(|feature| feature.name());
-        let aim_names = TargetedFault::ALL.iter().map(|aim| aim.word()).filter(supports_aim);
-        let supported_names: Vec<_> = feature_names.chain(aim_names).chain(["replaced"]).collect();
+        let targeted_names = TargetedFault::ALL.iter().map(|fault| fault.word()).filter(is_supported);
+        let supported_names: Vec<_> = feature_names.chain(targeted_names).chain(["replaced"]).collect();
 
         for &first in &supported_names {
             for &second in &supported_names {

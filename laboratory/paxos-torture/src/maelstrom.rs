@@ -52,7 +52,7 @@ pub struct Node<P: Process> {
     own_index: usize,
     node_names: Vec<String>,
     /// Passes requests and peer messages to the replica's thread.
-    postbox: MailboxSender<P, TokenCarrying<P, Ask, Reply>>,
+    mailbox_sender: MailboxSender<P, TokenCarrying<P, Ask, Reply>>,
     /// The session of each client, by client name.
     sessions: Mutex<BTreeMap<String, SessionId>>,
     /// The forwarded requests that are waiting for a reply, by ID. The IDs are random, so that a reply meant for an
@@ -128,7 +128,7 @@ where
                     Some(Ok((line, byte_count))) => node.handle_line(line, byte_count),
                     Some(Err(error)) => stdin_result = Err(error),
                     None => {
-                        node.postbox.stop();
+                        node.mailbox_sender.stop();
                         break replica_thread.await;
                     }
                 }
@@ -172,7 +172,7 @@ where
         info!(target: "paxos::maelstrom", node = own_name, memory = %data_dir.display(), records = recovered_records.len(), "ready");
         let mut replica = new_replica(own_id, quorums);
 
-        let (postbox, inbox) = mailbox(MAX_INBOX_BYTES);
+        let (mailbox_sender, inbox) = mailbox(MAX_INBOX_BYTES);
         let timeouts = Timeouts {
             heartbeat: HEARTBEAT_INTERVAL,
             election: 5 * HEARTBEAT_INTERVAL..=10 * HEARTBEAT_INTERVAL,
@@ -190,8 +190,13 @@ where
                 .context("its disk failed")
         });
 
-        let node =
-            Self { own_index, node_names, postbox, sessions: Mutex::default(), pending_forwards: Mutex::default() };
+        let node = Self {
+            own_index,
+            node_names,
+            mailbox_sender,
+            sessions: Mutex::default(),
+            pending_forwards: Mutex::default(),
+        };
         Ok((Arc::new(node), replica_thread))
     }
 
@@ -201,7 +206,7 @@ where
             self.node_names.iter().position(|name| *name == line.src).filter(|index| *index != self.own_index);
         match (line.body["type"].as_str().unwrap_or_default(), peer_index) {
             ("paxos", Some(sender_index)) => match serde_json::from_value(line.body["message"].clone()) {
-                Ok(message) => drop(self.postbox.messages(node_id_at(sender_index), vec![message], byte_count)),
+                Ok(message) => drop(self.mailbox_sender.messages(node_id_at(sender_index), vec![message], byte_count)),
                 Err(error) => {
                     warn!(target: "paxos::maelstrom", from = line.src, %error, "ignoring an invalid peer message");
                 }
@@ -223,7 +228,7 @@ where
         let Ok(request) = serde_json::from_value::<Ask>(line.body["ask"].clone()) else { return };
         let node = Arc::clone(self);
         tokio::spawn(async move {
-            let Ok(pending_reply) = node.postbox.ask(request, NOMINAL_REQUEST_BYTES) else { return };
+            let Ok(pending_reply) = node.mailbox_sender.ask(request, NOMINAL_REQUEST_BYTES) else { return };
             if let Ok(reply) = pending_reply.await {
                 let body = json!({ "type": "forwarded", "id": line.body["id"], "reply": reply });
                 write_line(&line.dest, &line.src, &body);
@@ -317,7 +322,7 @@ where
         while Instant::now() < *deadline {
             let attempt_start = Instant::now();
             // Try the local replica first. If it isn't the leader, it may know which node is.
-            let mut reply = match self.postbox.ask(request.clone(), NOMINAL_REQUEST_BYTES) {
+            let mut reply = match self.mailbox_sender.ask(request.clone(), NOMINAL_REQUEST_BYTES) {
                 Ok(pending_reply) => timeout(ATTEMPT_TIMEOUT, pending_reply).await.ok().and_then(Result::ok),
                 Err(_) => None,
             };

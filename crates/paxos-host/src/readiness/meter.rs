@@ -323,9 +323,10 @@ mod tests {
         assert_eq!(limit(MS, MS, true), limit(MS, MS, false));
 
         for (round_trip, sync) in [(1_400 * MS, MS), (MS, 1_000 * MS), (2_000 * MS, 2_000 * MS)] {
-            let mut pace = AdaptiveTimeouts::default();
-            pace.measured(NodeId(2), Some(Delay::new(round_trip, sync)));
-            let intervals = pace.start_timer(NodeId(1), Wait::Decision, &|nodes| nodes.len() == 2, 200 * MS..=400 * MS);
+            let mut timeouts = AdaptiveTimeouts::default();
+            timeouts.measured(NodeId(2), Some(Delay::new(round_trip, sync)));
+            let intervals =
+                timeouts.start_timer(NodeId(1), Wait::Decision, &|nodes| nodes.len() == 2, 200 * MS..=400 * MS);
 
             assert!(limit(round_trip, sync, false) < *intervals.end());
             assert!(limit(round_trip, sync, true) > *intervals.end() + round_trip);

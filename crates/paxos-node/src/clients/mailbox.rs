@@ -172,7 +172,7 @@ impl<P: Process, A: Answers<P>> Clone for MailboxSender<P, A> {
 /// The part of a [`MailboxSender`] that client connections use. It depends only on the request type `Q` and the
 /// response type `R`. The key-value store uses the same two types with every protocol, so all protocols share one copy
 /// of the code that serves a client.
-pub(crate) trait ClientPostbox<Q, R>: Sync {
+pub(crate) trait ClientMailbox<Q, R>: Sync {
     /// Reports a new client, whose responses should go to the `responses` channel.
     fn client_connected(&self, connection: u64, is_operator: bool, responses: mpsc::UnboundedSender<ResponseBatch<R>>);
 
@@ -190,7 +190,7 @@ pub(crate) trait ClientPostbox<Q, R>: Sync {
     fn client_disconnected(&self, connection: u64);
 }
 
-impl<P: Process<Message: Send>, A: Answers<P>> ClientPostbox<A::Ask, A::Reply> for MailboxSender<P, A> {
+impl<P: Process<Message: Send>, A: Answers<P>> ClientMailbox<A::Ask, A::Reply> for MailboxSender<P, A> {
     fn client_connected(
         &self,
         connection: u64,

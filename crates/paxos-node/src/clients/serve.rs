@@ -27,7 +27,7 @@ use tokio::{
 use super::{
     batch::{Answer, ResponseBatch},
     limit::MAX_REQUEST,
-    mailbox::ClientPostbox,
+    mailbox::ClientMailbox,
     pending::ClientRequest,
 };
 use crate::{
@@ -54,7 +54,7 @@ impl Default for ClientTimeouts {
 /// Serves a client's requests until it disconnects, sends invalid data or times out. The timeouts are needed because a
 /// client can crash without closing its connection.
 pub(crate) async fn serve<Q: DeserializeOwned, R: Serialize>(
-    postbox: &dyn ClientPostbox<Q, R>,
+    mailbox_sender: &dyn ClientMailbox<Q, R>,
     stats: &Stats,
     connection: u64,
     is_operator: bool,
@@ -62,7 +62,7 @@ pub(crate) async fn serve<Q: DeserializeOwned, R: Serialize>(
     mut timeouts: ClientTimeouts,
 ) -> Result<(), ReadError> {
     let (sender, responses) = mpsc::unbounded_channel();
-    postbox.client_connected(connection, is_operator, sender);
+    mailbox_sender.client_connected(connection, is_operator, sender);
     if is_operator {
         timeouts.idle = timeouts.idle.min(OPERATOR_IDLE_TIMEOUT);
     }
@@ -71,10 +71,10 @@ pub(crate) async fn serve<Q: DeserializeOwned, R: Serialize>(
     stats.lock().clients += client_count;
 
     let writer = ResponseWriter::new(mem::replace(&mut channel.authenticator, Authenticator::disabled()));
-    let mut handler = ClientHandler { connection, postbox, channel, is_operator, writer, requests: Vec::new() };
+    let mut handler = ClientHandler { connection, mailbox_sender, channel, is_operator, writer, requests: Vec::new() };
     let result = handler.run(responses, timeouts).await;
 
-    postbox.client_disconnected(connection);
+    mailbox_sender.client_disconnected(connection);
     stats.lock().clients -= client_count;
     if let Err(ReadError::Protocol(reason)) = &result {
         handler.close_with_reason(reason).await;
@@ -86,7 +86,7 @@ pub(crate) async fn serve<Q: DeserializeOwned, R: Serialize>(
 struct ClientHandler<'a, Q, R> {
     connection: u64,
     /// The writing end of the process's mailbox.
-    postbox: &'a dyn ClientPostbox<Q, R>,
+    mailbox_sender: &'a dyn ClientMailbox<Q, R>,
     channel: Channel<Stream>,
     is_operator: bool,
     writer: ResponseWriter<R>,
@@ -196,7 +196,8 @@ impl<Q: DeserializeOwned, R: Serialize> ClientHandler<'_, Q, R> {
         });
 
         // If the mailbox has no space, reject the remaining requests as well.
-        if !requests.is_empty() && !self.postbox.push_requests(self.connection, self.is_operator, requests, total_bytes)
+        if !requests.is_empty()
+            && !self.mailbox_sender.push_requests(self.connection, self.is_operator, requests, total_bytes)
         {
             writer.outstanding_requests -= requests.len();
             rejections.extend(requests.drain(..).map(|request| Answer::Busy(request.id)));

@@ -217,10 +217,10 @@ impl DiskConfig {
     /// Runs the event loop on this disk until it has handled `requests`. Odd outputs are responses to requests with an
     /// odd number of instructions, and even outputs are responses to the other requests.
     fn run(self, batch_limit: usize, requests: &[&[Instruction]]) -> Run {
-        let (postbox, inbox) = mailbox(MAILBOX_BYTES);
+        let (mailbox_sender, inbox) = mailbox(MAILBOX_BYTES);
         let receivers: Vec<_> =
-            requests.iter().map(|request| postbox.ask(request.to_vec(), REQUEST_BYTES).unwrap()).collect();
-        postbox.stop();
+            requests.iter().map(|request| mailbox_sender.ask(request.to_vec(), REQUEST_BYTES).unwrap()).collect();
+        mailbox_sender.stop();
 
         let clock = Clock::new(0, Box::new(|_| Duration::ZERO..=Duration::ZERO));
         let matching = Matching::<ScriptedProcess>::new(|request, output| request.len() % 2 == usize::from(output % 2));
@@ -385,10 +385,10 @@ fn messages_wait_for_overdue_timers_except_those_awaiting_messages() {
         ([1, 3, AWAITING_TIMER], ["start", "timeout 1", "timeout 3", "7 from n1", "8 from n2", "timeout 9"]),
         ([1, 3, 5], ["start", "timeout 1", "timeout 3", "timeout 5", "7 from n1", "8 from n2"]),
     ] {
-        let (postbox, inbox) = mailbox(MAILBOX_BYTES);
+        let (mailbox_sender, inbox) = mailbox(MAILBOX_BYTES);
         let instructions =
             timers.map(Instruction::SetTimer).into_iter().chain([Instruction::Send(NodeSet::only(THIS_NODE), 7)]);
-        let _response = postbox.ask(instructions.collect(), REQUEST_BYTES).unwrap();
+        let _response = mailbox_sender.ask(instructions.collect(), REQUEST_BYTES).unwrap();
 
         let mut local = Local::new(
             inbox,
@@ -407,7 +407,7 @@ fn messages_wait_for_overdue_timers_except_those_awaiting_messages() {
             &mut disk,
             &mut &calls,
             &mut local,
-            &mut PostMessageAndStop { postbox: Some(postbox) },
+            &mut PostMessageAndStop { mailbox_sender: Some(mailbox_sender) },
         )
         .unwrap();
         assert_eq!(process.events, expected);
@@ -430,16 +430,16 @@ fn periodic_timers_do_not_starve_queued_inputs() {
 
 /// An observer that posts message 8 from n2, followed by a stop request, while the process is handling its request.
 struct PostMessageAndStop {
-    postbox: Option<MailboxSender<ScriptedProcess, Matching<ScriptedProcess>>>,
+    mailbox_sender: Option<MailboxSender<ScriptedProcess, Matching<ScriptedProcess>>>,
 }
 
 impl Observer<ScriptedProcess> for PostMessageAndStop {
     fn stepping(&mut self, event: &EventOf<ScriptedProcess>) {
-        if let Some(postbox) = &self.postbox
+        if let Some(mailbox_sender) = &self.mailbox_sender
             && matches!(event, Event::Request(_))
         {
-            postbox.messages(NodeId(2), vec![8], 0);
-            postbox.stop();
+            mailbox_sender.messages(NodeId(2), vec![8], 0);
+            mailbox_sender.stop();
         }
     }
 }
@@ -455,18 +455,18 @@ fn outputs_reach_their_callers_without_waiting_for_the_disk() {
     assert_eq!((run.result, run.responses), (Err("input/output error"), vec![Some(5)]));
 }
 
-/// An observer that stops the loop by dropping the only postbox, either when timer 1 fires or after the first sync.
+/// An observer that stops the loop by dropping the only mailbox sender, either when timer 1 fires or after the first sync.
 struct StopOnTimeoutOrSync {
-    postbox: Option<MailboxSender<ScriptedProcess, Matching<ScriptedProcess>>>,
+    mailbox_sender: Option<MailboxSender<ScriptedProcess, Matching<ScriptedProcess>>>,
 }
 
 impl Observer<ScriptedProcess> for StopOnTimeoutOrSync {
     fn stepping(&mut self, event: &EventOf<ScriptedProcess>) {
-        self.postbox.take_if(|_| matches!(event, Event::Timeout(1)));
+        self.mailbox_sender.take_if(|_| matches!(event, Event::Timeout(1)));
     }
 
     fn synced(&mut self) {
-        self.postbox = None;
+        self.mailbox_sender = None;
     }
 }
 
@@ -477,9 +477,9 @@ fn an_idle_loop_fires_its_timer_and_syncs_its_records() {
         (None, Duration::from_millis(1), &[][..], &["start", "timeout 1"][..]),
         (Some(Instruction::Record(1)), Duration::from_secs(20), &["append 1", "sync"], &["start"]),
     ] {
-        let (postbox, inbox) = mailbox(MAILBOX_BYTES);
+        let (mailbox_sender, inbox) = mailbox(MAILBOX_BYTES);
         let request = record.into_iter().chain([Instruction::SetTimer(1), Instruction::Output(5)]).collect();
-        let response = postbox.ask(request, REQUEST_BYTES).unwrap();
+        let response = mailbox_sender.ask(request, REQUEST_BYTES).unwrap();
 
         let clock = Clock::new(0, Box::new(move |_| timeout..=timeout));
         let mut local = Local::new(inbox, clock, Matching::new(|_, _| true), BATCHED);
@@ -494,7 +494,7 @@ fn an_idle_loop_fires_its_timer_and_syncs_its_records() {
             &mut disk,
             &mut &calls,
             &mut local,
-            &mut StopOnTimeoutOrSync { postbox: Some(postbox) },
+            &mut StopOnTimeoutOrSync { mailbox_sender: Some(mailbox_sender) },
         )
         .unwrap();
         assert!(calls.take() == expected_calls && process.events == expected_events, "{:?}", process.events);

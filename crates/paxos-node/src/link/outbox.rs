@@ -147,7 +147,7 @@ impl PeerQueue {
 
     /// Records that the link has connected or disconnected, and discards the delay that was measured for the peer.
     pub(super) fn set_connected(&self, is_connected: bool) {
-        self.stats.pace().measured(self.peer, None);
+        self.stats.adaptive_timeouts().measured(self.peer, None);
         self.update_backlog(|backlog, on_drop| backlog.connected(is_connected, self.epoch.elapsed(), on_drop));
     }
 

@@ -379,7 +379,7 @@ impl Link {
                 }
                 let (pong, last_sync) = decode(payload).map_err(invalid_payload_error)?;
                 if let Some(delay) = pinger.on_pong(&pong, last_sync, self.delay) {
-                    self.context.stats.pace().measured(self.peer, Some(delay));
+                    self.context.stats.adaptive_timeouts().measured(self.peer, Some(delay));
                 }
             }
 

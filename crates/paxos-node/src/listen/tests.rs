@@ -75,9 +75,9 @@ fn new_listener_with(
     capacity: usize,
     configure: impl FnOnce(&mut Listener),
 ) -> (Arc<Listener>, IdleInbox) {
-    let (postbox, inbox) = mailbox(capacity);
+    let (mailbox_sender, inbox) = mailbox(capacity);
     let keeps_file_limit = false;
-    let mut listener = Listener::new(context, NodeSet::only(NodeId(2)), Arc::new(postbox), keeps_file_limit);
+    let mut listener = Listener::new(context, NodeSet::only(NodeId(2)), Arc::new(mailbox_sender), keeps_file_limit);
     listener.heartbeat_interval = Duration::from_millis(5);
     configure(&mut listener);
     (Arc::new(listener), inbox)
@@ -163,11 +163,12 @@ async fn a_client_that_sends_nothing_is_disconnected() {
 
 #[tokio::test]
 async fn a_full_mailbox_rejects_requests_without_executing_them() {
-    let (postbox, inbox) = mailbox(1000);
-    let listener = Arc::new(Listener::new(node_context(1, None), NodeSet::EMPTY, Arc::new(postbox.clone()), false));
+    let (mailbox_sender, inbox) = mailbox(1000);
+    let listener =
+        Arc::new(Listener::new(node_context(1, None), NodeSet::EMPTY, Arc::new(mailbox_sender.clone()), false));
     let client = connect_client(spawn_listener(&listener).await, None).await.unwrap();
     let _pending: Vec<_> = (0..100).map(|request| client.ask(&request)).collect();
-    wait_until("the requests arrive", || postbox.waiting() == 100).await;
+    wait_until("the requests arrive", || mailbox_sender.waiting() == 100).await;
 
     let result = client.ask(&200).await;
     assert!(matches!(result, Err(ClientError::Busy)), "{result:?}");
@@ -179,14 +180,15 @@ async fn a_full_mailbox_rejects_requests_without_executing_them() {
 
 #[tokio::test]
 async fn dropping_the_last_clone_closes_a_connection() {
-    let (postbox, inbox) = mailbox(1000);
-    let listener = Arc::new(Listener::new(node_context(1, None), NodeSet::EMPTY, Arc::new(postbox.clone()), false));
+    let (mailbox_sender, inbox) = mailbox(1000);
+    let listener =
+        Arc::new(Listener::new(node_context(1, None), NodeSet::EMPTY, Arc::new(mailbox_sender.clone()), false));
     let client = connect_client(spawn_listener(&listener).await, None).await.unwrap();
 
     let last_clone = client.clone();
     drop(client);
     let response = last_clone.ask(&1);
-    wait_until("the request arrives", || postbox.waiting() == 1).await;
+    wait_until("the request arrives", || mailbox_sender.waiting() == 1).await;
 
     drop(last_clone);
     assert!(response.await.unwrap_err().is_unknown(), "the request was sent, and its answer is lost");

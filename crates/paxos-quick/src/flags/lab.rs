@@ -200,8 +200,8 @@ pub struct Cluster {
     #[arg(long)]
     pub project: bool,
     /// End the run if a request gets no reply within this time
-    #[arg(long = "deadline", value_name = "TIME", default_value = "20s", value_parser = seconds(1..=SECONDS_PER_DAY))]
-    pub patience: u64, // the request timeout, in seconds
+    #[arg(long, value_name = "TIME", default_value = "20s", value_parser = seconds(1..=SECONDS_PER_DAY))]
+    pub deadline: u64, // in seconds
     /// Print the result as one JSON object
     #[arg(long)]
     pub json: bool,

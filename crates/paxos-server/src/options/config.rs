@@ -51,7 +51,7 @@ pub struct Config {
     pub(crate) election: RangeInclusive<Duration>,
     pub(crate) leases: bool,
     pub(crate) thrifty: bool,
-    pub(crate) checkpoint_past: u64,
+    pub(crate) checkpoint_threshold: u64,
     pub(crate) deadline: Duration,
     /// The `--config` file, which may list members that were added later. This field and the ones below it are set only
     /// from the command line.
@@ -114,7 +114,7 @@ impl Config {
             election,
             leases: false,
             thrifty: false,
-            checkpoint_past: 64 << 20, // 64 MiB
+            checkpoint_threshold: 64 << 20, // 64 MiB
             deadline: Duration::from_secs(10),
             file: None,
             key_file: None,
@@ -223,7 +223,7 @@ impl Config {
 
     /// Compacts the on-disk log when it exceeds this many bytes. The default is 64 MiB.
     pub fn checkpoint_threshold(self, bytes: u64) -> Self {
-        Self { checkpoint_past: bytes, ..self }
+        Self { checkpoint_threshold: bytes, ..self }
     }
 
     /// Sets the timeout for commands and reads made through the node's handle. It defaults to 10 s and is capped at one

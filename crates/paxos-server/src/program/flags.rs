@@ -295,7 +295,7 @@ impl Flags {
             election: election.unwrap_or(defaults.election),
             leases: self.leases || file_options.leases,
             thrifty: self.thrifty || file_options.thrifty,
-            checkpoint_past: self.checkpoint_past << 20, // MiB to bytes
+            checkpoint_threshold: self.checkpoint_past << 20, // MiB to bytes
             file: self.config,
             pipeline: self.pipeline,
             record: common.record,

@@ -33,7 +33,7 @@ impl<R: StoreNode> OpenLog<R> {
                         host.report_data_loss();
                     }
                 })?;
-        data.store = data.store.with_checkpoint_threshold(settings.config.checkpoint_past);
+        data.store = data.store.with_checkpoint_threshold(settings.config.checkpoint_threshold);
 
         // A restore may have been killed just after it had installed the log. If its directory stayed, a later loss of
         // the log would look like a restore that can be repeated. Usually neither of these paths exists.

@@ -29,10 +29,11 @@ impl<S: System + ?Sized> Engine<'_, S> {
         let is_quorum = |nodes| process.is_quorum(nodes);
         // Each rule applies only to some timers. Use the longest of the resulting ranges.
         let silence_range =
-            process.awaited(timer).map(|awaited| node.silence.start_timer(awaited, now, configured_range.clone()));
-        let pace_range =
-            process.wait(timer).map(|wait| node.pace.start_timer(id, wait, &is_quorum, configured_range.clone()));
-        silence_range.into_iter().chain(pace_range).fold(configured_range, AdaptiveTimeouts::longer)
+            process.awaited(timer).map(|awaited| node.message_gaps.start_timer(awaited, now, configured_range.clone()));
+        let adaptive_range = process
+            .wait(timer)
+            .map(|wait| node.adaptive_timeouts.start_timer(id, wait, &is_quorum, configured_range.clone()));
+        silence_range.into_iter().chain(adaptive_range).fold(configured_range, AdaptiveTimeouts::longer)
     }
 
     /// Updates a node's measurements of its peers' delays. Pings aren't simulated as messages. Instead, the node is
@@ -41,11 +42,11 @@ impl<S: System + ?Sized> Engine<'_, S> {
     fn measure_peer_delays(&mut self, from: usize) {
         for to in (0..self.nodes.len()).filter(|to| *to != from) {
             let peer = self.nodes[to].id;
-            let peer_sync_time = self.nodes[to].pace.sync();
+            let peer_sync_time = self.nodes[to].adaptive_timeouts.sync();
             let delay = self
                 .replies_to_pings(from, to)
                 .then(|| Delay::new(Duration::from_nanos(self.round_trip(from, to)), peer_sync_time));
-            self.nodes[from].pace.measured(peer, delay);
+            self.nodes[from].adaptive_timeouts.measured(peer, delay);
         }
     }
 

@@ -70,7 +70,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
     fn schedule_batch(&mut self, position: usize) {
         self.nodes[position].is_busy = true;
         let start = self.cores.earliest_start(self.now);
-        self.agenda.enter(start, SimEvent::StartBatch(position, self.nodes[position].incarnation));
+        self.event_queue.enter(start, SimEvent::StartBatch(position, self.nodes[position].incarnation));
     }
 
     /// Sends the messages and responses that were deferred until the end of the batch.
@@ -247,7 +247,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
             InboxEvent::Fire(timer, generation) if self.is_timer_active(position, timer, generation) => {
                 // Let the adaptive timeouts know what the process was waiting for.
                 if let Some(wait) = self.world.process(id).wait(timer) {
-                    self.nodes[position].pace.fired(wait);
+                    self.nodes[position].adaptive_timeouts.fired(wait);
                 }
                 self.apply(Choice::Fire(id, timer));
             }
@@ -296,7 +296,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
         self.cores.occupy_until(end);
         self.nodes[position].work.busy += end - start;
         if self.now < end {
-            self.agenda.enter(end, SimEvent::VotesSent(position, incarnation));
+            self.event_queue.enter(end, SimEvent::VotesSent(position, incarnation));
         } else {
             self.continue_or_idle(position);
         }
@@ -308,7 +308,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
         let process = self.world.process(node.id);
         let timers = self.world.timers(node.id);
         if let Some(timer) = timers.iter().find(|timer| process.awaited(**timer) == Some(Awaited::Others)) {
-            node.silence.on_message(
+            node.message_gaps.on_message(
                 Awaited::Others,
                 Duration::from_nanos(self.now),
                 &self.system.clock_of(node.id, *timer),
@@ -325,7 +325,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
         for timer in self.world.timers(node.id).iter().filter(|timer| process.awaited(**timer) == Some(awaited)) {
             let max_delay = *MessageGaps::after_disconnect(&self.system.clock_of(node.id, *timer)).end();
             let at = self.now + self.rng.random_range(0..=nanoseconds(max_delay));
-            self.agenda.enter(at, SimEvent::TimerExpired(position, *timer, node.timer_generations[timer]));
+            self.event_queue.enter(at, SimEvent::TimerExpired(position, *timer, node.timer_generations[timer]));
         }
     }
 

@@ -118,7 +118,7 @@ pub struct Counts {
     /// The count of each [`Kind`], indexed by its discriminant.
     by_kind: [u64; Kind::ALL.len()],
     /// The count of each kind of targeted fault ([`TargetedFault`]), indexed by its discriminant.
-    by_aim: [u64; TargetedFault::ALL.len()],
+    by_targeted_fault: [u64; TargetedFault::ALL.len()],
     /// The number of choices made.
     pub choices: u64,
     /// The number of messages delivered.
@@ -129,7 +129,12 @@ impl Counts {
     /// Creates a set of counters that are all zero.
     #[must_use]
     pub const fn new() -> Self {
-        Self { by_kind: [0; Kind::ALL.len()], by_aim: [0; TargetedFault::ALL.len()], choices: 0, delivered: 0 }
+        Self {
+            by_kind: [0; Kind::ALL.len()],
+            by_targeted_fault: [0; TargetedFault::ALL.len()],
+            choices: 0,
+            delivered: 0,
+        }
     }
 
     pub(super) const fn increment(&mut self, kind: Kind) {
@@ -142,14 +147,14 @@ impl Counts {
         self.by_kind[kind as usize]
     }
 
-    pub(super) const fn increment_aim(&mut self, aim: TargetedFault) {
-        self.by_aim[aim as usize] += 1;
+    pub(super) const fn increment_targeted(&mut self, fault: TargetedFault) {
+        self.by_targeted_fault[fault as usize] += 1;
     }
 
     /// The number of targeted faults of this kind.
     #[must_use]
-    pub const fn of_aim(&self, aim: TargetedFault) -> u64 {
-        self.by_aim[aim as usize]
+    pub const fn of_targeted(&self, fault: TargetedFault) -> u64 {
+        self.by_targeted_fault[fault as usize]
     }
 
     /// Adds another run's counts to these.
@@ -157,8 +162,8 @@ impl Counts {
         for kind in Kind::ALL {
             self.by_kind[kind as usize] += other.of(kind);
         }
-        for aim in TargetedFault::ALL {
-            self.by_aim[*aim as usize] += other.of_aim(*aim);
+        for fault in TargetedFault::ALL {
+            self.by_targeted_fault[*fault as usize] += other.of_targeted(*fault);
         }
         self.choices += other.choices;
         self.delivered += other.delivered;

@@ -30,7 +30,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
     pub(super) fn crash_and_schedule_restart(&mut self, position: usize) {
         if self.crash(position) {
             let restart_at = self.now + exponential(&mut self.rng, MEAN_RESTART_DELAY);
-            self.agenda.enter(restart_at, SimEvent::Restart(position, self.nodes[position].incarnation));
+            self.event_queue.enter(restart_at, SimEvent::Restart(position, self.nodes[position].incarnation));
         }
     }
 
@@ -58,8 +58,8 @@ impl<S: System + ?Sized> Engine<'_, S> {
         node.is_idle_sync_scheduled = false;
         node.paused_until = 0;
         node.closed_peers = NodeSet::EMPTY;
-        node.silence = MessageGaps::default();
-        node.pace = AdaptiveTimeouts::default();
+        node.message_gaps = MessageGaps::default();
+        node.adaptive_timeouts = AdaptiveTimeouts::default();
         node.collected_events = None;
         node.running_sync = None;
         node.slow_disk = SlowPeriod::NONE;
@@ -192,7 +192,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
             node.remaining_crashes -= 1;
             self.counts.increment(Kind::Looped);
             let crash_at = self.now + exponential(&mut self.rng, MEAN_CRASH_LOOP_UPTIME);
-            self.agenda.enter(crash_at, SimEvent::Crash(position, self.nodes[position].incarnation));
+            self.event_queue.enter(crash_at, SimEvent::Crash(position, self.nodes[position].incarnation));
         }
     }
 
@@ -223,7 +223,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
             self.restart(position);
         }
 
-        self.agenda.enter(self.now, SimEvent::PollLoad);
+        self.event_queue.enter(self.now, SimEvent::PollLoad);
     }
 
     /// The nodes that will be up at the end of the run.

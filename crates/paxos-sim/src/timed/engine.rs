@@ -45,7 +45,7 @@ pub struct Engine<'a, S: System + ?Sized> {
     invariants: Vec<Invariant>,
     pub(super) rng: ChaCha8Rng,
     /// The queue of scheduled events.
-    pub(super) agenda: EventQueue<SimEvent<S::Process>>,
+    pub(super) event_queue: EventQueue<SimEvent<S::Process>>,
     pub(super) now: Time,
     /// The time at which the current step's effects leave the node. It advances as the node spends CPU time.
     pub(super) departure_time: Time,
@@ -135,8 +135,8 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
             late_timers: BTreeMap::new(),
             closed_peers: NodeSet::EMPTY,
             heard_from_peer: false,
-            silence: MessageGaps::default(),
-            pace: AdaptiveTimeouts::default(),
+            message_gaps: MessageGaps::default(),
+            adaptive_timeouts: AdaptiveTimeouts::default(),
             next_sync_fault: None,
             remaining_crashes: 0,
             is_disk_unusable: false,
@@ -155,7 +155,7 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
             hardware,
             invariants: system.invariants(),
             rng,
-            agenda: EventQueue::new(),
+            event_queue: EventQueue::new(),
             now: 0,
             departure_time: 0,
             world: World::new(setting, |id| system.make(id)),
@@ -250,17 +250,17 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
     /// Schedules the first requests, the first fault of each kind, and the end of the fault phase.
     fn schedule_initial_events(&mut self, faults_end_at: Time) {
         for (at, from, to) in self.system.cuts() {
-            self.agenda.enter(nanoseconds(at), SimEvent::Cut(vec![(from, to)]));
+            self.event_queue.enter(nanoseconds(at), SimEvent::Cut(vec![(from, to)]));
         }
-        self.agenda.enter(0, SimEvent::PollLoad);
-        self.agenda.enter(faults_end_at, SimEvent::EndFaults);
+        self.event_queue.enter(0, SimEvent::PollLoad);
+        self.event_queue.enter(faults_end_at, SimEvent::EndFaults);
 
         for (kind, mean_interval) in self.conditions.strikes.clone() {
             let first_at = exponential(&mut self.rng, mean_interval);
-            self.agenda.enter(first_at, SimEvent::RandomFault(kind, mean_interval));
+            self.event_queue.enter(first_at, SimEvent::RandomFault(kind, mean_interval));
         }
-        for aim in self.system.aims() {
-            self.schedule_targeted_fault(*aim, 0);
+        for fault in self.system.targeted_faults() {
+            self.schedule_targeted_fault(*fault, 0);
         }
     }
 
@@ -284,8 +284,8 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
     /// Handles the next event if it is due before `end`, and returns true. Otherwise advances the clock to `end` and
     /// returns false.
     pub fn next_before(&mut self, end: Time) -> bool {
-        // The agenda's bound is inclusive, whereas `end` is exclusive.
-        let next_event = end.checked_sub(1).and_then(|last| self.agenda.next_before(last));
+        // The queue's bound is inclusive, whereas `end` is exclusive.
+        let next_event = end.checked_sub(1).and_then(|last| self.event_queue.next_before(last));
         let at = next_event.as_ref().map_or(end, |(at, _)| *at);
         // `Time::MAX` means that there is no limit, so the clock never advances to it.
         if at > self.now && at < Time::MAX {
@@ -337,7 +337,7 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
             SimEvent::Restart(position, _) => self.restart(position),
             SimEvent::Crash(position, _) => self.crash_and_schedule_restart(position),
             SimEvent::RandomFault(kind, mean_interval) => self.inject_random_fault(kind, mean_interval),
-            SimEvent::TargetedFault(aim) => self.inject_targeted_fault(aim),
+            SimEvent::TargetedFault(fault) => self.inject_targeted_fault(fault),
             SimEvent::PowerCut(position) => self.cut_power(position),
             SimEvent::ReleaseHeldMessages => self.release_held_messages(),
             SimEvent::TryEndAbsence(absence) => self.try_end_absence(absence),
@@ -379,7 +379,7 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
         }
 
         if let Some(next_poll) = next_poll {
-            self.agenda.enter(nanoseconds(next_poll).max(self.now + 1), SimEvent::PollLoad);
+            self.event_queue.enter(nanoseconds(next_poll).max(self.now + 1), SimEvent::PollLoad);
         }
     }
 
@@ -441,7 +441,7 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
             }
         }
 
-        self.agenda.enter(self.now + duration, SimEvent::TimerExpired(position, timer, generation));
+        self.event_queue.enter(self.now + duration, SimEvent::TimerExpired(position, timer, generation));
     }
 
     /// Returns the index of a node in `nodes`.

@@ -123,9 +123,9 @@ pub(super) struct Machine<P: Observed> {
     /// Whether the batch contains a message from another node.
     pub(super) heard_from_peer: bool,
     /// Adapts the timers that wait for another node, according to how long it usually stays silent.
-    pub(super) silence: MessageGaps,
+    pub(super) message_gaps: MessageGaps,
     /// Lengthens timeouts when links or disks are slow, and after failed ballots.
-    pub(super) pace: AdaptiveTimeouts,
+    pub(super) adaptive_timeouts: AdaptiveTimeouts,
     /// The disk fault that will hit the node's next sync.
     pub(super) next_sync_fault: Option<Kind>,
     /// In a restart loop, how many more times the node will crash soon after restarting.

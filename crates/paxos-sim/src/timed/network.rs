@@ -117,7 +117,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
         }
 
         if let Some(at) = self.links.next_transmit_time(from, to) {
-            self.agenda.enter(at, SimEvent::Transmit(from, to));
+            self.event_queue.enter(at, SimEvent::Transmit(from, to));
         }
     }
 
@@ -156,7 +156,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
                     self.extend_fault_until(arrival);
                 }
             }
-            self.agenda.enter(arrival, SimEvent::Deliver(packet, bytes));
+            self.event_queue.enter(arrival, SimEvent::Deliver(packet, bytes));
         }
     }
 
@@ -203,7 +203,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
     /// Schedules the arrival of a message that a fault has held back or duplicated.
     pub(super) fn deliver_late(&mut self, at: Time, packet: PacketOf<S>, bytes: usize) {
         self.extend_fault_until(at);
-        self.agenda.enter(at, SimEvent::Deliver(packet, bytes));
+        self.event_queue.enter(at, SimEvent::Deliver(packet, bytes));
     }
 
     /// Delivers a message from the inbox to its process. The network may deliver a duplicate later.
@@ -233,7 +233,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
     pub fn close(&mut self, from: usize) {
         for to in (0..self.nodes.len()).filter(|to| *to != from) {
             let arrival = self.now + self.conditions.latency[from][to] + self.conditions.jitter.sample(&mut self.rng);
-            self.agenda.enter(
+            self.event_queue.enter(
                 arrival.max(self.last_arrival[from * self.nodes.len() + to]),
                 SimEvent::ConnectionClosed(from, to),
             );
@@ -252,7 +252,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
         let lost_packets = self.links.cut(from, to, until, self.now);
         self.drop_packets(lost_packets);
         if until < Time::MAX {
-            self.agenda.enter(until, SimEvent::Reconnect);
+            self.event_queue.enter(until, SimEvent::Reconnect);
         }
     }
 

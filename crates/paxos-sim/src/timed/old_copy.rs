@@ -55,7 +55,7 @@ impl Evidence {
 
 impl<S: System + ?Sized> Engine<'_, S> {
     fn injects_old_copies(&self) -> bool {
-        self.system.aims().contains(&TargetedFault::OldCopy)
+        self.system.targeted_faults().contains(&TargetedFault::OldCopy)
     }
 
     /// Records what an arriving message tells its receiver about the sender's past.
@@ -89,7 +89,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
             return;
         }
 
-        self.counts.increment_aim(TargetedFault::OldCopy);
+        self.counts.increment_targeted(TargetedFault::OldCopy);
         if is_caught_by_rule {
             self.apply(Choice::Copy(id));
             // The node stops immediately, and the operator gives it back its own disk.

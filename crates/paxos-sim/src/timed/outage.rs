@@ -62,8 +62,9 @@ impl<S: System + ?Sized> Engine<'_, S> {
     /// silent nodes and failed ballots, but not after a stall of the disks, which says nothing about the time that
     /// follows.
     fn allowed_timer_factor(&self) -> u32 {
-        let has_other_faults = self.system.aims() != [TargetedFault::DiskStall] || !self.conditions.faults().is_empty();
-        let failed_ballots = self.nodes.iter().map(|node| node.pace.failed_ballots()).max().unwrap_or(0);
+        let has_other_faults =
+            self.system.targeted_faults() != [TargetedFault::DiskStall] || !self.conditions.faults().is_empty();
+        let failed_ballots = self.nodes.iter().map(|node| node.adaptive_timeouts.failed_ballots()).max().unwrap_or(0);
         // An adaptive timer may take twice its configured duration, and each failed ballot doubles that again.
         if self.system.measures_delays() && has_other_faults { 2 << failed_ballots } else { 1 }
     }

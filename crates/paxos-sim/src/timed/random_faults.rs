@@ -22,7 +22,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
     /// Starts a fault of this kind and schedules the next one.
     pub(super) fn inject_random_fault(&mut self, kind: Kind, mean_interval: Time) {
         let next_at = self.now + exponential(&mut self.rng, mean_interval);
-        self.agenda.enter(next_at, SimEvent::RandomFault(kind, mean_interval));
+        self.event_queue.enter(next_at, SimEvent::RandomFault(kind, mean_interval));
 
         let end = self.now + self.rng.random_range(MILLISECOND..=Conditions::max_fault_duration(&self.system.limits()));
         match kind {
@@ -38,7 +38,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
             Kind::Paused => {
                 let position = self.random_position();
                 self.nodes[position].paused_until = end;
-                self.agenda.enter(end, SimEvent::Resume(position));
+                self.event_queue.enter(end, SimEvent::Resume(position));
                 self.counts.increment(kind);
             }
             Kind::Slowed => {
@@ -104,7 +104,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
         for (from, to) in &links {
             self.apply_if_possible(Choice::Cut(*from, *to));
         }
-        self.agenda.enter(end, SimEvent::Heal(links));
+        self.event_queue.enter(end, SimEvent::Heal(links));
     }
 
     /// Repeatedly cuts and restores a link until `end`, in one direction or both. The interruptions may be shorter or
@@ -125,8 +125,8 @@ impl<S: System + ?Sized> Engine<'_, S> {
             if at >= end {
                 break;
             }
-            self.agenda.enter(at, SimEvent::Cut(links.clone()));
-            self.agenda.enter(at + period / 2, SimEvent::Heal(links.clone()));
+            self.event_queue.enter(at, SimEvent::Cut(links.clone()));
+            self.event_queue.enter(at + period / 2, SimEvent::Heal(links.clone()));
             at += period;
         }
     }
@@ -147,7 +147,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
         let mut clog_at = self.now;
         for position in positions {
             let unclog_at = end - interval * self.rng.random_range(0..self.nodes.len() as Time);
-            self.agenda.enter(clog_at, SimEvent::Clog(position, unclog_at));
+            self.event_queue.enter(clog_at, SimEvent::Clog(position, unclog_at));
             clog_at += interval;
         }
     }

@@ -48,7 +48,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
         let node = &mut self.nodes[position];
         node.work.busy += self.departure_time - start;
         self.cores.occupy_until(self.departure_time);
-        self.agenda.enter(batch_end, SimEvent::BatchProcessed(position, node.incarnation));
+        self.event_queue.enter(batch_end, SimEvent::BatchProcessed(position, node.incarnation));
         self.departure_time = self.now;
     }
 
@@ -86,7 +86,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
             if let Some(log) = &mut node.log {
                 log.start_background_sync();
             }
-            self.agenda.enter(start + duration, SimEvent::SyncFinished(position, node.incarnation));
+            self.event_queue.enter(start + duration, SimEvent::SyncFinished(position, node.incarnation));
             self.apply(Choice::BeginSync(id));
         }
         if extra_delay + stall_time > 0 {
@@ -114,9 +114,9 @@ impl<S: System + ?Sized> Engine<'_, S> {
         let node = &mut self.nodes[position];
         let Some(sync) = node.running_sync.take_if(|sync| sync.is_blocking || sync.is_finished) else { return };
         let duration = Duration::from_nanos(sync.duration);
-        node.pace.synced(duration);
+        node.adaptive_timeouts.synced(duration);
         if node.writer.is_stalled(now) {
-            node.silence = MessageGaps::default();
+            node.message_gaps = MessageGaps::default();
         }
         node.writer.on_job_finished(now, JobOutcome::Synced(duration));
 
@@ -133,7 +133,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
         if let Some(end_of_pause) = node.writer.next_wakeup(now)
             && node.writer.waiting_votes() > 0
         {
-            self.agenda.enter(nanoseconds(end_of_pause), SimEvent::IdleSync(position, node.incarnation));
+            self.event_queue.enter(nanoseconds(end_of_pause), SimEvent::IdleSync(position, node.incarnation));
         }
         self.apply_sync(position);
     }
@@ -155,7 +155,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
 
         if self.nodes[position].log.as_ref().is_some_and(|log| log.needs_checkpoint()) && !self.world.has_unsynced(id) {
             // Only runs with targeted faults make this choice. In the others, it would change the run for each seed.
-            if !self.system.aims().is_empty() && self.world.is_up(id) {
+            if !self.system.targeted_faults().is_empty() && self.world.is_up(id) {
                 self.apply(Choice::Checkpoint(id));
             }
             let records: Vec<Vec<u8>> = self.world.disk(id).checkpoint().iter().map(encode_record).collect();
@@ -177,7 +177,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
 
         let eligible_follower = |peer: usize| {
             let node = &self.nodes[peer];
-            let last_sync = node.pace.last_sync().max(node.writer.job_duration(now).unwrap_or_default());
+            let last_sync = node.adaptive_timeouts.last_sync().max(node.writer.job_duration(now).unwrap_or_default());
             // The replica itself rejects a successor that lags too far behind.
             let follower = Follower { node: node.id, lag: Duration::ZERO, last_sync };
             let is_eligible =
@@ -201,7 +201,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
             && !self.nodes[position].is_idle_sync_scheduled
         {
             self.nodes[position].is_idle_sync_scheduled = true;
-            self.agenda.enter(at.max(self.now), SimEvent::IdleSync(position, self.nodes[position].incarnation));
+            self.event_queue.enter(at.max(self.now), SimEvent::IdleSync(position, self.nodes[position].incarnation));
         }
     }
 

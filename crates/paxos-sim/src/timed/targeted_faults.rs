@@ -18,20 +18,20 @@ use crate::Choice;
 
 impl<S: System + ?Sized> Engine<'_, S> {
     /// Schedules the next fault of this kind for a random time later than `after`.
-    pub(super) fn schedule_targeted_fault(&mut self, aim: TargetedFault, after: Time) {
+    pub(super) fn schedule_targeted_fault(&mut self, fault: TargetedFault, after: Time) {
         let mean_delay = self.time_scale() / 2;
         let delay = exponential(&mut self.rng, mean_delay);
-        self.agenda.enter(after + delay, SimEvent::TargetedFault(aim));
+        self.event_queue.enter(after + delay, SimEvent::TargetedFault(fault));
     }
 
     /// Starts a targeted fault and schedules the next one of the same kind. The most recent proposer is assumed to be
     /// the leader.
-    pub(super) fn inject_targeted_fault(&mut self, aim: TargetedFault) {
+    pub(super) fn inject_targeted_fault(&mut self, fault: TargetedFault) {
         let scale = self.time_scale();
         // The time at which this fault ends. The next one is scheduled after that.
         let mut end = self.now;
 
-        match (aim, self.observations.last_proposer) {
+        match (fault, self.observations.last_proposer) {
             (TargetedFault::Away, Some(leader)) => return self.start_absence(leader),
             (TargetedFault::Stall, Some(leader)) => {
                 end += self.rng.random_range(scale / 4..=scale);
@@ -42,22 +42,22 @@ impl<S: System + ?Sized> Engine<'_, S> {
                     // missed.
                     self.partition_between(leader_side, self.all_nodes().difference(leader_side), end + scale / 8);
                 }
-                self.counts.increment_aim(aim);
+                self.counts.increment_targeted(fault);
             }
             (TargetedFault::PowerCut, leader) => {
                 end += self.rng.random_range(scale / 8..=scale);
                 let position = leader.map(|leader| self.position(leader)).unwrap_or_else(|| self.random_position());
                 let extra_delay = self.rng.random_range(scale / 64..=scale / 4);
                 self.nodes[position].slow_disk = SlowPeriod { until: end, extra_delay };
-                self.agenda.enter(end, SimEvent::PowerCut(position));
+                self.event_queue.enter(end, SimEvent::PowerCut(position));
             }
             (TargetedFault::HeldAnswers, Some(leader)) => {
                 end += scale;
                 let cut_at = self.now + self.rng.random_range(0..=scale / 8);
                 let outgoing_links: Vec<_> = self.all_nodes().without(leader).iter().map(|to| (leader, to)).collect();
-                self.agenda.enter(cut_at, SimEvent::Cut(outgoing_links.clone()));
-                self.agenda.enter(end, SimEvent::Heal(outgoing_links));
-                self.agenda.enter(end, SimEvent::ReleaseHeldMessages);
+                self.event_queue.enter(cut_at, SimEvent::Cut(outgoing_links.clone()));
+                self.event_queue.enter(end, SimEvent::Heal(outgoing_links));
+                self.event_queue.enter(end, SimEvent::ReleaseHeldMessages);
                 self.held_messages = Some(HeldMessages { leader, packets: Vec::new(), is_leader_replaced: false });
             }
             (TargetedFault::DiskStall, leader) => {
@@ -76,11 +76,11 @@ impl<S: System + ?Sized> Engine<'_, S> {
                     let position = self.position(id);
                     self.nodes[position].disk_stalled_until = end;
                 }
-                self.counts.increment_aim(aim);
+                self.counts.increment_targeted(fault);
             }
             (TargetedFault::Away | TargetedFault::Stall | TargetedFault::HeldAnswers, None) => {
                 // These faults need a leader, so try again later.
-                return self.agenda.enter(self.now + scale / 16 + 1, SimEvent::TargetedFault(aim));
+                return self.event_queue.enter(self.now + scale / 16 + 1, SimEvent::TargetedFault(fault));
             }
             (TargetedFault::Freeze, _) => {
                 end += self.rng.random_range(scale / 16..=scale / 2);
@@ -89,7 +89,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
                     let until = end + exponential(&mut self.rng, MILLISECOND);
                     self.pause(id, until);
                 }
-                self.counts.increment_aim(aim);
+                self.counts.increment_targeted(fault);
             }
             (TargetedFault::OldCopy, _) => {
                 for position in 0..self.nodes.len() {
@@ -100,7 +100,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
             }
         }
 
-        self.schedule_targeted_fault(aim, end);
+        self.schedule_targeted_fault(fault, end);
     }
 
     /// Cuts a node's power if it is currently handling events during a sync. Half of the time, the other nodes share
@@ -113,7 +113,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
                     self.crash_and_schedule_restart(node);
                 }
             }
-            self.counts.increment_aim(TargetedFault::PowerCut);
+            self.counts.increment_targeted(TargetedFault::PowerCut);
         }
     }
 
@@ -146,7 +146,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
             } else {
                 next_check
             };
-            return self.agenda.enter(next_check, SimEvent::TryEndAbsence(Absence { until, ..absence }));
+            return self.event_queue.enter(next_check, SimEvent::TryEndAbsence(Absence { until, ..absence }));
         }
 
         let id = self.nodes[absence.position].id;
@@ -167,7 +167,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
         self.restart(absence.position);
         // Usually watch for the node to open a ballot, so that `check_returned_node` can isolate the leader.
         self.returned_node = self.rng.random_bool(0.8).then_some((id, end));
-        self.counts.increment_aim(TargetedFault::Away);
+        self.counts.increment_targeted(TargetedFault::Away);
         self.schedule_targeted_fault(TargetedFault::Away, end);
     }
 
@@ -195,8 +195,8 @@ impl<S: System + ?Sized> Engine<'_, S> {
         {
             held.is_leader_replaced = true;
             let release_at = self.now + self.rng.random_range(0..=self.time_scale() / 16);
-            self.agenda.enter(release_at, SimEvent::ReleaseHeldMessages);
-            self.counts.increment_aim(TargetedFault::HeldAnswers);
+            self.event_queue.enter(release_at, SimEvent::ReleaseHeldMessages);
+            self.counts.increment_targeted(TargetedFault::HeldAnswers);
         }
     }
 
@@ -211,7 +211,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
     fn pause(&mut self, id: NodeId, until: Time) {
         let position = self.position(id);
         self.nodes[position].paused_until = until;
-        self.agenda.enter(until, SimEvent::Resume(position));
+        self.event_queue.enter(until, SimEvent::Resume(position));
     }
 
     /// Cuts the links between two sets of nodes in both directions, and restores them at `until`.

@@ -81,7 +81,7 @@ fn counter_names_do_not_change() {
     );
 
     assert_eq!(
-        TargetedFault::ALL.iter().map(|aim| aim.name()).collect::<Vec<_>>().join("; "),
+        TargetedFault::ALL.iter().map(|fault| fault.name()).collect::<Vec<_>>().join("; "),
         "returns behind a partition; leaders stalled; pauses of several nodes; old copies; power cuts during a \
          sync; answers held across an election; stalls of disks"
     );

@@ -244,7 +244,7 @@ impl System for Cluster {
         self.cuts.clone()
     }
 
-    fn aims(&self) -> &[TargetedFault] {
+    fn targeted_faults(&self) -> &[TargetedFault] {
         &self.targeted_faults
     }
 

@@ -49,7 +49,7 @@ pub(crate) fn simulate<P: StoreNode>(
         nodes: NodeSet::first(setting.nodes.len() as u8),
         engine,
         clients: Clients::new(setting, contender.protocol.has_leader(), seed),
-        agenda: EventQueue::new(),
+        event_queue: EventQueue::new(),
         membership_changes: VecDeque::new(),
         powered_off: NodeSet::EMPTY,
         unprocessed_responses: Vec::new(),
@@ -87,7 +87,7 @@ struct Simulation<'a, P: StoreNode, M: Fn(NodeId) -> P> {
     nodes: NodeSet,
     engine: Engine<'a, Cluster<'a, M>>,
     clients: Clients,
-    agenda: EventQueue<SimEvent>,
+    event_queue: EventQueue<SimEvent>,
     /// The unfinished membership changes, each as the node that joins and the node that leaves.
     membership_changes: VecDeque<(Option<NodeId>, Option<NodeId>)>,
     powered_off: NodeSet,
@@ -107,7 +107,7 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Simulation<'_, P, M> {
         }
         for (sent_at, node, token, reply) in take(&mut self.engine.load.responses) {
             let delay = self.setting.network.way(self.setting.nodes[node_index(node)], self.clients.region_of(token));
-            self.agenda.enter(sent_at + delay, SimEvent::ResponseArrives(node, token, reply));
+            self.event_queue.enter(sent_at + delay, SimEvent::ResponseArrives(node, token, reply));
         }
     }
 
@@ -124,7 +124,7 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Simulation<'_, P, M> {
             }
             SimEvent::ResponseArrives(node, token, reply) => {
                 if self.unprocessed_responses.is_empty() {
-                    self.agenda.enter(self.now().max(self.client_cpu_free_at), SimEvent::ProcessResponses);
+                    self.event_queue.enter(self.now().max(self.client_cpu_free_at), SimEvent::ProcessResponses);
                 }
                 self.unprocessed_responses.push((node, token, reply));
             }
@@ -152,7 +152,7 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Simulation<'_, P, M> {
         self.client_cpu_time += finished_at - started_at;
 
         for (node, token, reply) in take(&mut self.unprocessed_responses) {
-            self.agenda.enter(finished_at, SimEvent::ResponseProcessed(node, token, reply));
+            self.event_queue.enter(finished_at, SimEvent::ResponseProcessed(node, token, reply));
         }
     }
 
@@ -194,7 +194,7 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Simulation<'_, P, M> {
             Fault::Replace(_) => {}
             Fault::Add(_) | Fault::Remove(_) | Fault::Swap(..) => {
                 self.membership_changes.extend(fault.membership_change());
-                self.agenda.enter(self.now(), SimEvent::AdvanceMembershipChange);
+                self.event_queue.enter(self.now(), SimEvent::AdvanceMembershipChange);
             }
         }
     }
@@ -227,7 +227,7 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Simulation<'_, P, M> {
     fn advance_membership_change(&mut self) {
         let Some((joins, leaves)) = self.membership_changes.front().copied() else { return };
         let retry_interval = (self.setting.timing.heartbeat / 2).max(MILLISECOND);
-        self.agenda.enter(self.now() + retry_interval, SimEvent::AdvanceMembershipChange);
+        self.event_queue.enter(self.now() + retry_interval, SimEvent::AdvanceMembershipChange);
 
         let Some(leader) = self.engine.load.leaders.iter().next() else { return };
         let Some(current) = self.engine.world().process(leader).configuration() else { return };
@@ -271,12 +271,12 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Runner for Simulation<'_, P, M> {
     }
 
     fn schedule(&mut self, at: Time, event: StepEvent) {
-        self.agenda.enter(at, SimEvent::Common(event));
+        self.event_queue.enter(at, SimEvent::Common(event));
     }
 
     fn send_request(&mut self, region: Region, node: NodeId, token: u64, request: Ask) {
         let delay = self.setting.network.way(region, self.setting.nodes[node_index(node)]);
-        self.agenda.enter(self.now() + delay, SimEvent::RequestArrives(node, token, request));
+        self.event_queue.enter(self.now() + delay, SimEvent::RequestArrives(node, token, request));
     }
 
     fn run_until(&mut self, timeout: Time, is_done: fn(&Clients) -> bool) -> Result<bool, String> {
@@ -285,10 +285,10 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Runner for Simulation<'_, P, M> {
             check_interrupted(self.stop)?;
 
             // Requests that arrive at the same time go first, so that a node can process them in one batch.
-            let next_event_at = self.agenda.next_at().map_or(deadline, |at| at.min(deadline));
+            let next_event_at = self.event_queue.next_at().map_or(deadline, |at| at.min(deadline));
             if self.engine.next_before(next_event_at) {
                 self.collect_node_outputs();
-            } else if let Some((_, event)) = self.agenda.next_before(deadline) {
+            } else if let Some((_, event)) = self.event_queue.next_before(deadline) {
                 self.handle_event(event);
             } else {
                 return Ok(false);

@@ -25,8 +25,8 @@ pub(super) fn run(flags: &Kv) -> anyhow::Result<ExitCode> {
         protocol: Some(flags.protocol.script_name().to_owned()),
         nodes: Some(flags.nodes),
         features: Some(vec![Feature::Snapshots]),
-        // Allow every kind of random fault, but no targeted ones ("aims").
-        faults: Some(Faults { kinds: Kind::FAULTS.to_vec(), aims: Vec::new() }),
+        // Allow every kind of random fault, but no targeted ones.
+        faults: Some(Faults { kinds: Kind::FAULTS.to_vec(), targeted: Vec::new() }),
         ..Plan::default()
     };
 

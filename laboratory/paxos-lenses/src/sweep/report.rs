@@ -133,14 +133,14 @@ impl Report {
 
     /// Whether the user listed some kinds of fault, but none of them occurred in any run.
     fn lacks_requested_faults(&self) -> bool {
-        let Some(Ok(Faults(mut kinds, aims))) = self.faults.as_deref().map(str::parse) else { return false };
+        let Some(Ok(Faults(mut kinds, targeted))) = self.faults.as_deref().map(str::parse) else { return false };
         // In a list of faults, `flipped` stands for any corruption of synced data.
         if kinds.contains(&Kind::Flipped) {
             kinds.extend([Kind::Misdirected, Kind::Truncated, Kind::CutShort]);
         }
 
         let mut counters: Vec<&str> = kinds.iter().map(|kind| kind.name()).collect();
-        counters.extend(aims.iter().map(|aim| aim.name()));
+        counters.extend(targeted.iter().map(|fault| fault.name()));
         let has_occurred = |counter: &&str| self.counts.get(*counter).is_some_and(|count| *count > 0);
         !counters.is_empty() && !counters.iter().any(has_occurred)
     }

@@ -139,7 +139,7 @@ impl Totals {
     /// Returns the number of events of each kind, by name. Kinds that never occurred have a count of 0.
     pub(super) fn counts_by_name(&self) -> BTreeMap<String, u64> {
         let random_events = self.counts.iter().map(|(kind, count)| (kind.name(), count));
-        let targeted_faults = TargetedFault::ALL.iter().map(|aim| (aim.name(), self.counts.of_aim(*aim)));
+        let targeted_faults = TargetedFault::ALL.iter().map(|fault| (fault.name(), self.counts.of_targeted(*fault)));
 
         let mut counts = BTreeMap::new();
         // Add up the counts that share a name, because `--protocol host` reports its faults in `named_counters`.

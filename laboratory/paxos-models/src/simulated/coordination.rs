@@ -142,13 +142,13 @@ impl CoordinationLoad {
     fn adapt(&mut self, mix: &Mix) {
         self.mix = mix.clone();
         if self.has_targeted_faults() {
-            self.operator.aim(&mut self.rng);
+            self.operator.pick_strategy(&mut self.rng);
         }
     }
 
     /// Whether the run has faults that wait for a rare moment to strike.
     fn has_targeted_faults(&self) -> bool {
-        !self.mix.aims.is_empty()
+        !self.mix.targeted_faults.is_empty()
     }
 
     /// A value for [`Cluster::adapt`] that also counts the writes that were sent in halves. Use it with members that

@@ -51,11 +51,11 @@ where
     // instead.
     cluster.invariants.retain(|invariant| options.batch_commands == 1 || *invariant != Invariant::Validity);
 
-    // In runs with targeted faults (`aims`), which wait for a rare moment to strike, the operator picks a strategy for
+    // In runs with targeted faults, which wait for a rare moment to strike, the operator picks a strategy for
     // its membership changes.
     cluster.adapt = |load, mix| {
-        if !mix.aims.is_empty() {
-            load.operator.aim(&mut load.rng);
+        if !mix.targeted_faults.is_empty() {
+            load.operator.pick_strategy(&mut load.rng);
         }
     };
 

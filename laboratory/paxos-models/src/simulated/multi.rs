@@ -1,7 +1,7 @@
 //! A simulated cluster that replicates a log. Every node that believes it is the leader receives commands and reads.
 //! From time to time, a random node takes a snapshot, campaigns or becomes the target of a leadership transfer.
 //!
-//! Some runs inject *targeted faults* ([`Mix::aims`]), which strike at rare moments. In those runs, the workload also
+//! Some runs inject *targeted faults* ([`Mix::targeted_faults`]), which strike at rare moments. In those runs, the workload also
 //! times its requests to expose stale reads.
 
 use std::{collections::BTreeMap, hash::Hash, sync::Arc, time::Duration};
@@ -110,7 +110,7 @@ impl MultiLoad {
     fn adapt(&mut self, mix: &Mix) {
         self.mix = mix.clone();
         if self.has_targeted_faults() {
-            self.operator.aim(&mut self.rng);
+            self.operator.pick_strategy(&mut self.rng);
             self.requests_leader_changes = self.rng.random_bool(0.3);
         }
     }
@@ -122,7 +122,7 @@ impl MultiLoad {
     }
 
     fn has_targeted_faults(&self) -> bool {
-        !self.mix.aims.is_empty()
+        !self.mix.targeted_faults.is_empty()
     }
 
     /// Appends a command and a read for `leader`. In runs with batching (`joined`), it adds up to two more commands.

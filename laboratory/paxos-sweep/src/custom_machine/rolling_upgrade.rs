@@ -65,8 +65,8 @@ impl<S: System<Process = UpgradableNode, Load = CustomLoad<DigitsV2>>> System fo
         self.0.limits()
     }
 
-    fn aims(&self) -> &[TargetedFault] {
-        self.0.aims()
+    fn targeted_faults(&self) -> &[TargetedFault] {
+        self.0.targeted_faults()
     }
 
     fn joins(&self) -> bool {

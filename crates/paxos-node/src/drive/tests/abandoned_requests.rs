@@ -24,13 +24,13 @@ impl Answers<ScriptedProcess> for CancellableAnswers {
 
 #[test]
 fn only_cancellable_requests_are_dropped_when_their_caller_leaves() {
-    let (postbox, inbox) = mailbox(MAILBOX_BYTES);
+    let (mailbox_sender, inbox) = mailbox(MAILBOX_BYTES);
 
     // Requests 1 and 2 are abandoned, but only request 1 is cancellable. The caller of request 3 keeps waiting.
-    drop(postbox.ask(vec![Instruction::Send(PEER, 1)], REQUEST_BYTES));
-    drop(postbox.ask(vec![Instruction::Send(PEER, 2), Instruction::Output(0)], REQUEST_BYTES));
-    let _awaited_response = postbox.ask(vec![Instruction::Send(PEER, 3)], REQUEST_BYTES);
-    postbox.stop();
+    drop(mailbox_sender.ask(vec![Instruction::Send(PEER, 1)], REQUEST_BYTES));
+    drop(mailbox_sender.ask(vec![Instruction::Send(PEER, 2), Instruction::Output(0)], REQUEST_BYTES));
+    let _awaited_response = mailbox_sender.ask(vec![Instruction::Send(PEER, 3)], REQUEST_BYTES);
+    mailbox_sender.stop();
 
     let clock = Clock::new(0, Box::new(|_| Duration::ZERO..=Duration::ZERO));
     let mut local = Local::new(inbox, clock, CancellableAnswers, UNBATCHED);

@@ -59,14 +59,14 @@ impl MockIo {
     /// retried if the machine was so slow that the disk appeared to hang.
     fn run(new_mock: impl Fn() -> Self, requests: &[&[Instruction]]) -> (Result<(), &'static str>, Vec<String>) {
         let attempt = |_| {
-            let (postbox, inbox) = mailbox(MAILBOX_BYTES);
+            let (mailbox_sender, inbox) = mailbox(MAILBOX_BYTES);
             let mock = new_mock();
             let start = Instant::now();
 
             let _responses: Vec<_> =
-                requests.iter().map(|request| postbox.ask(request.to_vec(), REQUEST_BYTES).unwrap()).collect();
+                requests.iter().map(|request| mailbox_sender.ask(request.to_vec(), REQUEST_BYTES).unwrap()).collect();
             if !mock.stops_after_vote {
-                postbox.stop();
+                mailbox_sender.stop();
             }
 
             let clock = Clock::new(0, Box::new(|_| Duration::ZERO..=Duration::ZERO));
@@ -74,13 +74,13 @@ impl MockIo {
             let mut disk = &mock;
             let shared_disk = SharedDisk::new(&mut disk);
             let run_job = || shared_disk.run_pending_job();
-            let wake_loop = || postbox.force_push(Input::DiskJobFinished);
+            let wake_loop = || mailbox_sender.force_push(Input::DiskJobFinished);
 
             let result = thread::scope(|scope| {
                 if mock.stops_after_vote {
                     scope.spawn(|| {
                         mock.wait_for("send 2 to {n2}");
-                        postbox.stop();
+                        mailbox_sender.stop();
                     });
                 }
                 let disk_thread = DiskThread::start(THIS_NODE, scope, &run_job, &wake_loop).unwrap();

@@ -6,13 +6,13 @@ use crate::leases::Quarantine;
 
 /// An observer that stops the process as soon as it receives a message.
 struct StopOnMessage {
-    postbox: MailboxSender<ScriptedProcess, Matching<ScriptedProcess>>,
+    mailbox_sender: MailboxSender<ScriptedProcess, Matching<ScriptedProcess>>,
 }
 
 impl Observer<ScriptedProcess> for StopOnMessage {
     fn stepping(&mut self, event: &EventOf<ScriptedProcess>) {
         if matches!(event, Event::Receive { .. }) {
-            self.postbox.stop();
+            self.mailbox_sender.stop();
         }
     }
 }
@@ -24,13 +24,13 @@ fn a_quarantined_process_responds_and_stops_but_its_own_vote_is_withheld() {
     for (quarantine_duration, stops_during_quarantine) in
         [(Duration::from_secs(3600), true), (Duration::from_millis(50), false)]
     {
-        let (postbox, inbox) = mailbox(MAILBOX_BYTES);
+        let (mailbox_sender, inbox) = mailbox(MAILBOX_BYTES);
         let quarantine_end = Instant::now() + quarantine_duration;
-        let response = postbox
+        let response = mailbox_sender
             .ask(vec![Instruction::Vote(NodeSet::only(THIS_NODE), 7), Instruction::Output(5)], REQUEST_BYTES)
             .unwrap();
         if stops_during_quarantine {
-            postbox.stop();
+            mailbox_sender.stop();
         }
 
         let clock = Clock::new(0, Box::new(|_| Duration::ZERO..=Duration::ZERO));
@@ -39,8 +39,16 @@ fn a_quarantined_process_responds_and_stops_but_its_own_vote_is_withheld() {
         let calls = CallLog::default();
         let mut process = ScriptedProcess::default();
         let mut disk = TestDisk { calls: &calls, config: HEALTHY_DISK };
-        drive(THIS_NODE, &mut process, vec![], &mut disk, &mut &calls, &mut local, &mut StopOnMessage { postbox })
-            .unwrap();
+        drive(
+            THIS_NODE,
+            &mut process,
+            vec![],
+            &mut disk,
+            &mut &calls,
+            &mut local,
+            &mut StopOnMessage { mailbox_sender },
+        )
+        .unwrap();
 
         assert_eq!(response.blocking_recv(), Ok(5));
         assert_eq!(process.events, if stops_during_quarantine { &["start"][..] } else { &["start", "7 from n1"] });
