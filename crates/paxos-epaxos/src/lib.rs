@@ -34,7 +34,7 @@
 //! - `message.rs` defines the messages and records, and `note.rs` the commands used in the examples.
 //! - `instance.rs` defines what a node stores about one command.
 //! - `replica.rs` dispatches each message to the rule that handles it. The rest is in `replica/`:
-//!   - `basics.rs` has the constructor and the accessors.
+//!   - `constructors.rs` has the constructor and the accessors.
 //!   - `acceptor.rs` replies to requests, and `proposer.rs` implements the owner's fast and slow paths.
 //!   - `execution.rs` computes the execution order.
 //!   - `recovery.rs` completes a command whose owner has stopped, and `suspicion.rs` decides when to do so.

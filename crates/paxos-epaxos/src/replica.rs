@@ -4,7 +4,7 @@
 //! numbers refer to the pseudocode in the EPaxos\* paper, which the crate's documentation cites.
 
 // This module comes first so that rustdoc lists its methods first.
-mod basics;
+mod constructors;
 
 mod acceptor;
 mod catch_up;

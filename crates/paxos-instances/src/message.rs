@@ -4,7 +4,7 @@ mod display;
 
 use paxos_messages::{
     Ballot, Phase, Slot,
-    multi::{self, Entry, Heartbeat, Output, Request, SnapshotPart, Timer},
+    multi::{self, Entry, Output, ReportsChosen, Request, SnapshotPart, Timer},
     single,
 };
 use paxos_process::{BulkId, NodeId};
@@ -90,7 +90,7 @@ impl<V> Message<V> {
 
 /// `Learned` serves as the heartbeat, and its slot shows how much of the log is chosen. There is no leader, so the
 /// ballot is always [`Ballot::FAST`].
-impl<V> Heartbeat for Message<V> {
+impl<V> ReportsChosen for Message<V> {
     fn chosen_report(&self, _: NodeId) -> Option<(Ballot, Slot)> {
         if let Self::Learned { upto } = self { Some((Ballot::FAST, *upto)) } else { None }
     }

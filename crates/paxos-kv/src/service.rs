@@ -29,7 +29,7 @@ use alloc::vec::Vec;
 use paxos_members::{Opaque, Report};
 use paxos_messages::{
     Ballot, Bytes, Slot, Tuning,
-    multi::{self, Entry, Heartbeat, Timer},
+    multi::{self, Entry, ReportsChosen, Timer},
 };
 use paxos_process::{
     Awaited, BulkId, Effects, EffectsOf, Event, EventOf, MissingPast, NodeId, NodeSet, Past, Process, Wait,
@@ -47,12 +47,12 @@ use crate::{
 
 /// A log replica that a [`Service`] can run on, such as `paxos_multi::Replica<Batch>` or `paxos_raft::Replica<Batch>`.
 pub trait Log:
-    Process<Message: Heartbeat, Timer = Timer, Request = multi::Request<Batch>, Output = multi::Output<Batch>>
+    Process<Message: ReportsChosen, Timer = Timer, Request = multi::Request<Batch>, Output = multi::Output<Batch>>
 {
 }
 
 impl<R> Log for R where
-    R: Process<Message: Heartbeat, Timer = Timer, Request = multi::Request<Batch>, Output = multi::Output<Batch>>
+    R: Process<Message: ReportsChosen, Timer = Timer, Request = multi::Request<Batch>, Output = multi::Output<Batch>>
 {
 }
 

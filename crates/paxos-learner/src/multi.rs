@@ -61,7 +61,7 @@ use self::{
 /// The remaining methods support tools and the extensions in `paxos-multi`.
 ///
 /// - **Handling messages without `step`**: [`on_proposal`](Self::on_proposal), [`on_proposals`](Self::on_proposals),
-///   [`on_vote`](Self::on_vote), [`on_votes`](Self::on_votes), [`mark_chosen_below`](Self::mark_chosen_below),
+///   [`on_vote`](Self::on_vote), [`on_votes`](Self::on_votes), [`learn_chosen_below`](Self::learn_chosen_below),
 ///   [`learn_chosen`](Self::learn_chosen).
 /// - **Catching up faster**: [`is_behind`](Self::is_behind), [`fetch`](Self::fetch),
 ///   [`is_fetching`](Self::is_fetching), [`continue_fetch`](Self::continue_fetch), [`page_end`](Self::page_end),
@@ -194,16 +194,16 @@ impl<V: Value> Learner<V> {
             // This learner doesn't know whether a local acceptor has recorded the value, so it passes `false`.
             Message::Accept { ballot, slot, value, chosen } => {
                 self.on_proposal(slot, ballot, value, false);
-                self.mark_chosen_below(ballot, chosen, out);
+                self.learn_chosen_below(ballot, chosen, out);
             }
             Message::AcceptAll { proposals, chosen } => {
                 self.on_proposals(&proposals, false);
-                self.mark_chosen_below(proposals.ballot(), chosen, out);
+                self.learn_chosen_below(proposals.ballot(), chosen, out);
             }
             Message::Accepted { ballot, slot } => self.on_vote(from, slot, ballot, out),
             Message::AcceptedAll { ballot, from: start, until } => self.on_votes(from, start..until, ballot, out),
             Message::Heartbeat { ballot, chosen, everywhere, .. } => {
-                self.mark_chosen_below(ballot, chosen, out);
+                self.learn_chosen_below(ballot, chosen, out);
                 self.note_learned_by_all(everywhere);
             }
             Message::Learn { slot, value } => {
@@ -281,7 +281,7 @@ impl<V: Value> Process for Learner<V> {
         match record {
             Record::Accepted(slot, Vote { ballot, value }) => self.on_proposal(slot, ballot, value, true),
             Record::AcceptedAll(proposals) => self.on_proposals(&proposals, true),
-            Record::Chosen(ballot, upto) => self.mark_chosen_below(ballot, upto, out),
+            Record::Chosen(ballot, upto) => self.learn_chosen_below(ballot, upto, out),
             Record::Learned(slot, value) => self.learn_chosen(slot, value, out),
             Record::Snapshot(part) | Record::SnapshotAndMembers(part, _) => {
                 if part.offset == 0 {

@@ -17,8 +17,8 @@
 //! one part of a snapshot. A longer reply is split into *pages*. A field named `chosen`, `learned` or `upto` is an
 //! exclusive bound, which refers to all slots below it.
 
+mod chosen_report;
 mod display;
-mod heartbeat;
 mod hello;
 mod observed;
 mod outstanding;
@@ -33,7 +33,7 @@ use alloc::string::String;
 use paxos_process::{BulkId, NodeId};
 
 pub use self::{
-    heartbeat::Heartbeat,
+    chosen_report::ReportsChosen,
     hello::Hello,
     outstanding::Outstanding,
     proposals::Proposals,

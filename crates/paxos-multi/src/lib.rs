@@ -37,7 +37,7 @@
 //! | file | content |
 //! |---|---|
 //! | `replica.rs` | the node's state, and one line of dispatch for each message |
-//! | `replica/basics.rs` | the node's constructors and accessors |
+//! | `replica/constructors.rs` | the node's constructors and accessors |
 //! | `phases.rs` | the protocol from the paper: elect, propose, decide, learn |
 //! | `leadership.rs` | probes, heartbeats, stepping down and leadership transfer, using `paxos-leader`'s failure detector |
 //! | `catch_up.rs`, `progress.rs` | fetching missed values and snapshots, and tracking who has them |

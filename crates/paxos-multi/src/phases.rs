@@ -186,7 +186,7 @@ impl<V: Value> Replica<V> {
             store_proposal(&mut self.learner);
             // This is where a follower learns: the leader reports that its proposals in all slots below `chosen` are
             // chosen. If no further command arrives, the next heartbeat carries that report.
-            self.learn(out, |learner, out| learner.mark_chosen_below(ballot, chosen, out));
+            self.learn(out, |learner, out| learner.learn_chosen_below(ballot, chosen, out));
         }
     }
 

@@ -2,7 +2,7 @@
 //! for the protocol from the paper.
 
 // This module comes first so that rustdoc lists its methods first.
-mod basics;
+mod constructors;
 
 // The extensions that keep state in a node.
 pub(crate) mod leases;

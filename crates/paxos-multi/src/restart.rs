@@ -55,7 +55,7 @@ impl<V: Value> Replica<V> {
             }
             Record::Forgotten(incarnation) => self.replay_forgotten(incarnation),
             Record::Recalled(promised, first_slot) => self.replay_recalled(promised, first_slot),
-            Record::Identity(stored) => self.identity_check.replay(&self.settings(), &stored),
+            Record::Identity(stored) => self.identity_check.replay(&self.own_identity(), &stored),
         }
 
         // The record may have completed more slots. Tell the other roles, but discard the effects during a replay.

@@ -10,13 +10,13 @@ use paxos_process::{NodeId, NodeSet, Process, Value};
 use crate::{Effects, Event, Message, Record, Replica, Term};
 
 impl<V: Value> Replica<V> {
-    pub(crate) const fn settings(&self) -> Identity {
+    pub(crate) const fn own_identity(&self) -> Identity {
         Identity { node: self.id, quorums: self.quorums, is_changeable: !self.members.are_fixed() }
     }
 
     /// The record that ties this node's other records to its settings.
     pub(crate) fn identity_record(&self) -> Record<V> {
-        Record::Identity(self.settings().to_string())
+        Record::Identity(self.own_identity().to_string())
     }
 
     /// Whether this node has never taken part in the log.
@@ -41,7 +41,7 @@ impl<V: Value> Replica<V> {
     /// Returns whether enough peers have confirmed this node's settings for it to start an election. If not, it tries
     /// again at the next `Hello`.
     pub(crate) fn try_campaign_with_identity(&mut self) -> bool {
-        !self.is_new() || self.identity_check.try_campaign(&self.settings())
+        !self.is_new() || self.identity_check.try_campaign(&self.own_identity())
     }
 
     /// Handles a message from a node that this one doesn't trust or doesn't listen to.
@@ -63,7 +63,7 @@ impl<V: Value> Replica<V> {
     pub(crate) fn greet(&self, nodes: NodeSet, out: &mut Effects<V>) {
         let recipients = nodes.intersection(self.identity_check.unconfirmed());
         if !recipients.is_empty() {
-            let hello = self.settings().hello(self.configuration(), /* is_reply */ false);
+            let hello = self.own_identity().hello(self.configuration(), /* is_reply */ false);
             out.send(recipients, Message::Hello(hello));
         }
     }
@@ -72,9 +72,9 @@ impl<V: Value> Replica<V> {
     /// was waiting for the comparison.
     #[cold]
     pub(crate) fn on_hello(&mut self, from: NodeId, hello: &Hello, out: &mut Effects<V>) {
-        let deferred_message = self.identity_check.on_hello(&self.settings(), self.is_new(), from, hello);
+        let deferred_message = self.identity_check.on_hello(&self.own_identity(), self.is_new(), from, hello);
         if !hello.is_reply {
-            let reply = self.settings().hello(self.configuration(), /* is_reply */ true);
+            let reply = self.own_identity().hello(self.configuration(), /* is_reply */ true);
             out.send(NodeSet::only(from), Message::Hello(reply));
         }
 

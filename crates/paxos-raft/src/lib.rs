@@ -52,7 +52,7 @@
 //! | file | contents |
 //! |---|---|
 //! | `replica.rs` | the node, which dispatches each message in one line |
-//! | `replica/basics.rs` | the node's constructors and accessors |
+//! | `replica/constructors.rs` | the node's constructors and accessors |
 //! | `phases.rs` | the protocol from the paper (elect, propose, decide, learn), including all the operations above |
 //! | `log.rs` | a node's entries and snapshot |
 //! | `leadership.rs` | pre-votes, heartbeats and stepping down |

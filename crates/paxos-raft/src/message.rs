@@ -30,7 +30,7 @@ use alloc::{string::String, sync::Arc, vec::Vec};
 
 use paxos_messages::{
     Ballot, Bytes, Phase, Slot,
-    multi::{Entry, Heartbeat, Hello, Output, Request, SnapshotPart, Timer},
+    multi::{Entry, Hello, Output, ReportsChosen, Request, SnapshotPart, Timer},
 };
 use paxos_process::{BulkId, NodeId};
 
@@ -256,7 +256,7 @@ impl<V> Message<V> {
     }
 }
 
-impl<V> Heartbeat for Message<V> {
+impl<V> ReportsChosen for Message<V> {
     /// If this message is a heartbeat, returns the sender's term as a ballot, and its commit index.
     fn chosen_report(&self, from: NodeId) -> Option<(Ballot, Slot)> {
         if let Self::AppendEntries { term, entry: None, chosen, .. } = self {

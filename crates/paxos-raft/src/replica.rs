@@ -2,7 +2,7 @@
 //! protocol from the Raft paper, to which all citations refer. Features beyond that protocol are called *extensions*.
 
 // This module comes first so that rustdoc lists its methods first.
-mod basics;
+mod constructors;
 
 // The extensions that keep state in a node.
 pub(crate) mod bookmark;

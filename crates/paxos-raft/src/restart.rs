@@ -75,7 +75,7 @@ impl<V: Value> Replica<V> {
             Record::SnapshotAndMembers(last_term, part, members) => {
                 self.replay_snapshot_part(last_term, &part, Some(&members));
             }
-            Record::Identity(stored) => self.identity_check.replay(&self.settings(), &stored),
+            Record::Identity(stored) => self.identity_check.replay(&self.own_identity(), &stored),
         }
     }
 

@@ -22,7 +22,7 @@ use paxos_codec::{decode_long, encode_long};
 use paxos_kv::{Batch, Service};
 use paxos_messages::{
     Ballot, Bytes, Fact, Memory, Observed, Phase, Slot, Tunable, Tuning, Wrapper,
-    multi::{Entry, Heartbeat, Output, Request, Timer},
+    multi::{Entry, Output, ReportsChosen, Request, Timer},
 };
 use paxos_process::{Effects, EffectsOf, Event, EventOf, NodeId, Outgoing, Process};
 use paxos_quorums::Quorums;
@@ -125,7 +125,7 @@ impl fmt::Display for Encoded {
     }
 }
 
-impl Heartbeat for Encoded {
+impl ReportsChosen for Encoded {
     fn chosen_report(&self, _: NodeId) -> Option<(Ballot, Slot)> {
         None
     }

@@ -13,7 +13,7 @@ use std::hash::Hash;
 use paxos_kv::{Batch, Options, Service};
 use paxos_messages::{
     Observed, Tunable, Tuning,
-    multi::{self, Entry, Heartbeat, Timer},
+    multi::{self, Entry, ReportsChosen, Timer},
 };
 use paxos_process::NodeId;
 use paxos_quorums::Quorums;
@@ -26,7 +26,7 @@ use crate::{Mutant, WrongLog, WrongRaft, WrongReplica};
 /// A replica that can replicate a store's log and can have a broken rule.
 pub trait LogReplica:
     Observed<
-        Message: Heartbeat,
+        Message: ReportsChosen,
         Timer = Timer,
         Request = multi::Request<Batch>,
         Output = multi::Output<Batch>,

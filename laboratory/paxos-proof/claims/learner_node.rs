@@ -98,7 +98,7 @@ impl<V: Value> Replica<V> {
             } else if either() && (SLOT < slots.start || slots.end <= SLOT || voted(from, ballot)) {
                 self.learner.on_votes(from, slots, ballot, out);
             } else if either() && (slot <= SLOT || marked(ballot)) {
-                self.learner.mark_chosen_below(ballot, slot, out);
+                self.learner.learn_chosen_below(ballot, slot, out);
             } else if slot != SLOT || is_confirmed(value) {
                 self.learner.learn_chosen(slot, value, out);
             }

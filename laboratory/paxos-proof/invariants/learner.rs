@@ -41,7 +41,7 @@ fn VotesAreTrue(from: NodeId, slots: Range<Slot>, ballot: Ballot) -> bool {
     SLOT < slots.start || slots.end <= SLOT || voted(from, ballot)
 }
 
-#[before(Learner::mark_chosen_below)]
+#[before(Learner::learn_chosen_below)]
 #[uses(RecordsAreTrue)]
 fn MarkIsTrue(ballot: Ballot, upto: Slot) -> bool {
     upto <= SLOT || marked(ballot)

@@ -1,7 +1,7 @@
 //! Handles the loss of leadership, and measures time without a clock. A former leader's proposed batches are *orphans*,
 //! which may still be chosen. Their clients wait for a few *ticks* and are then told that the outcome is unknown.
 
-use paxos_messages::multi::Heartbeat;
+use paxos_messages::multi::ReportsChosen;
 use paxos_process::{EffectsOf, Event, EventOf};
 
 use super::{Log, MIN_SNAPSHOT_CHUNK_BYTES, Service, respond_to_all};

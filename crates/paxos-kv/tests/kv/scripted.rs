@@ -7,7 +7,7 @@
 use paxos_kv::{Ask, Batch, Command, Options, Output, Reply, Request, Service, State, Store, Tunable, Tuning};
 use paxos_messages::{
     Ballot, Slot,
-    multi::{self, Entry, Heartbeat, Timer},
+    multi::{self, Entry, ReportsChosen, Timer},
 };
 use paxos_process::{Effects, EffectsOf, Event, EventOf, NodeId, NodeSet, Process};
 
@@ -25,7 +25,7 @@ pub(crate) enum ControlMessage {
     Requested(multi::Request<Batch>),
 }
 
-impl Heartbeat for ControlMessage {
+impl ReportsChosen for ControlMessage {
     /// If this message is a heartbeat, returns its ballot and slot.
     fn chosen_report(&self, _: NodeId) -> Option<(Ballot, Slot)> {
         if let Self::Heartbeat(ballot, chosen) = self { Some((*ballot, *chosen)) } else { None }

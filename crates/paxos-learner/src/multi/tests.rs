@@ -365,7 +365,7 @@ fn a_restarted_learner_knows_all_values_after_the_next_mark() {
                     // A replica does the same when its acceptor votes.
                     records.push(Record::Accepted(slot, Vote { ballot: BALLOTS[0], value: value.clone() }));
                     original.on_proposal(slot, BALLOTS[0], value, true);
-                    original.mark_chosen_below(BALLOTS[0], chosen, &mut out);
+                    original.learn_chosen_below(BALLOTS[0], chosen, &mut out);
                 }
                 2 => original.on_vote(NodeId(rng.random_range(1..=3)), slot, BALLOTS[0], &mut out),
                 3 => out = receive(&mut original, LEADER, Message::Learn { slot, value }),
@@ -393,7 +393,7 @@ fn a_restarted_learner_knows_all_values_after_the_next_mark() {
             // Restart from the records and compare the result with the original.
             let mut restarted = restore(records.iter().cloned());
             assert!(restarted.learned() <= original.learned(), "{seed} {turn}: the restarted learner knows more");
-            restarted.mark_chosen_below(BALLOTS[0], original.learned(), &mut Effects::new());
+            restarted.learn_chosen_below(BALLOTS[0], original.learned(), &mut Effects::new());
             assert_eq!(restarted.learned(), original.learned(), "{seed} {turn}: {records:?}");
             for slot in (0..8).map(Slot) {
                 let values = restarted.chosen(slot).zip(original.chosen(slot));

@@ -70,7 +70,7 @@ impl<V: Value> Learner<V> {
 
     /// Handles a mark: a report from the leader of `ballot` that all slots below `upto` are chosen. Learns the values
     /// that the mark confirms, and records it as far as they reach.
-    pub fn mark_chosen_below(&mut self, ballot: Ballot, upto: Slot, out: &mut Effects<V>) {
+    pub fn learn_chosen_below(&mut self, ballot: Ballot, upto: Slot, out: &mut Effects<V>) {
         self.goal = self.goal.max(upto);
         self.open.mark(ballot, upto);
         self.advance(out);

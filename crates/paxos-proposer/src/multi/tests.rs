@@ -37,7 +37,7 @@ fn propose(proposer: &mut Proposer<char>) -> Effects<char> {
 }
 
 /// Tells the proposer that its own proposals below `slot` are chosen, and returns the messages that it sends.
-fn mark_chosen_below(proposer: &mut Proposer<char>, slot: u64) -> Vec<Message<char>> {
+fn report_chosen_below(proposer: &mut Proposer<char>, slot: u64) -> Vec<Message<char>> {
     let mut out = Effects::new();
     let before = proposer.clone();
     proposer.learned(Slot(slot), |slot| before.proposed(slot), &mut out);
@@ -226,7 +226,7 @@ fn uses_the_highest_chosen_slot_of_all_pages() {
 fn new_leader_treats_slots_below_its_prepare_as_chosen() {
     let mut proposer = Proposer::new(PROPOSER_ID, quorums(), WINDOW);
     proposer.replay(Record::Round(ballot(1, 2)));
-    mark_chosen_below(&mut proposer, 4);
+    report_chosen_below(&mut proposer, 4);
 
     step(&mut proposer, Event::Request(Request::Campaign));
     for node in [1, 3] {
@@ -316,7 +316,7 @@ fn leader_rejects_commands_while_its_window_is_full() {
         let mut proposer = new_leader(window);
         let mut next_slot = 0;
         for chosen_below in [0, 0, 1, 3, 3, 9] {
-            assert_eq!(mark_chosen_below(&mut proposer, chosen_below), []);
+            assert_eq!(report_chosen_below(&mut proposer, chosen_below), []);
             next_slot = chosen_below.max(next_slot);
 
             for _ in 0..window + 1 {
@@ -347,14 +347,14 @@ fn leader_proposes_recovered_values_first() {
         let mut sent = receive_all(&mut proposer, 3, promise_pages(&[last_vote], 0));
 
         for chosen_below in 0..4 {
-            sent.extend(mark_chosen_below(&mut proposer, chosen_below));
+            sent.extend(report_chosen_below(&mut proposer, chosen_below));
             assert_eq!(sent.len() as u64, (chosen_below + window).min(4), "window {window}, learned {chosen_below}");
             let out = propose(&mut proposer);
             assert_eq!(out.outputs, [Output::Refused { value: 'm', why: Refusal::Busy }]);
         }
 
         assert_eq!(proposals_in(sent), [(0, Entry::Noop), (1, Entry::Noop), (2, Entry::Noop), (3, command('a'))]);
-        assert_eq!(mark_chosen_below(&mut proposer, 4), []);
+        assert_eq!(report_chosen_below(&mut proposer, 4), []);
         assert_eq!(propose(&mut proposer).sends.len(), 1);
     }
 }
@@ -365,7 +365,11 @@ fn leader_does_not_repropose_learned_slots() {
     let votes: Votes =
         (0..4).map(|slot| (Slot(slot), Vote { ballot: LOWER_BALLOTS[0], value: command('a') })).collect();
     assert_eq!(receive_all(&mut proposer, 3, promise_pages(&votes, 0)).len(), 1, "s0: the window is 1");
-    assert_eq!(proposals_in(mark_chosen_below(&mut proposer, 3)), [(3, command('a'))], "s1 and s2 are already learned");
+    assert_eq!(
+        proposals_in(report_chosen_below(&mut proposer, 3)),
+        [(3, command('a'))],
+        "s1 and s2 are already learned"
+    );
 }
 
 /// A leader steps down if a slot's chosen value is unknown or differs from its own proposal, because a leader with a
@@ -442,7 +446,7 @@ fn leader_retransmits_proposals_after_two_heartbeats() {
     assert_eq!(heartbeat(&mut proposer), proposals_for([0, 1]));
 
     // Progress postpones the next retransmission.
-    mark_chosen_below(&mut proposer, 1);
+    report_chosen_below(&mut proposer, 1);
     assert_eq!([1, 2, 3].map(|_| heartbeat(&mut proposer)), [vec![], vec![], proposals_for([1, 2])]);
 
     for _ in 0..WINDOW {
@@ -472,7 +476,7 @@ fn tolerates_extreme_slots_in_promises() {
 
             let mut sent_count = receive_all(&mut proposer, 3, pages).len();
             sent_count += propose(&mut proposer).sends.len();
-            sent_count += mark_chosen_below(&mut proposer, 5).len();
+            sent_count += report_chosen_below(&mut proposer, 5).len();
             sent_count += step(&mut proposer, Event::Timeout(Timer::Heartbeat)).sends.len();
 
             // A loose bound: three page requests and one command, two windows of recovered slots, and one batch of
@@ -492,7 +496,7 @@ fn tolerates_round_zero_and_the_last_slot() {
     assert_eq!(proposer.checkpoint(), []);
 
     let mut proposer = new_leader(WINDOW);
-    mark_chosen_below(&mut proposer, u64::MAX - 1);
+    report_chosen_below(&mut proposer, u64::MAX - 1);
     assert!(!proposer.has_room());
 }
 

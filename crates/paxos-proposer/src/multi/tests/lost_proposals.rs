@@ -51,7 +51,7 @@ fn leader_retransmits_nothing_while_slots_are_chosen_in_order() {
     let mut proposer = leader_with_proposals(4);
 
     for chosen_below in 0..=4 {
-        mark_chosen_below(&mut proposer, chosen_below);
+        report_chosen_below(&mut proposer, chosen_below);
         assert_eq!(tick(&mut proposer, &[NO_VOTES; 4]), [], "{chosen_below} slots are chosen");
     }
 }
@@ -77,7 +77,7 @@ fn overtaken_proposals_are_retransmitted_to_acceptors_that_have_not_voted() {
 fn proposal_with_a_quorum_is_retransmitted_only_in_the_first_unlearned_slot() {
     let mut proposer = leader_with_proposals(3);
     let voters = [ALL_NODES.without(PROPOSER_ID); 3];
-    mark_chosen_below(&mut proposer, 1);
+    report_chosen_below(&mut proposer, 1);
 
     let retransmitted: Vec<_> = (0..3).flat_map(|_| tick(&mut proposer, &voters)).collect();
     assert_eq!(retransmitted, [(1, NodeSet::only(PROPOSER_ID))]);

@@ -46,7 +46,7 @@ fn batch_fills_the_window_and_the_remaining_commands_are_rejected() {
     assert_eq!(out.outputs, [Output::Refused { value: 'c', why: Refusal::Busy }]);
     assert_eq!(proposer.proposed(Slot(1)), Some(&command('b')));
 
-    mark_chosen_below(&mut proposer, 1);
+    report_chosen_below(&mut proposer, 1);
     assert!(matches!(propose(&mut proposer).sends[0].message, Message::Accept { slot: Slot(2), .. }));
 }
 
@@ -75,7 +75,7 @@ fn backoff_resets_once_no_proposal_is_overdue() {
     }
 
     // The next proposal is retransmitted at its second heartbeat, as if there had been no backoff.
-    mark_chosen_below(&mut proposer, 1);
+    report_chosen_below(&mut proposer, 1);
     propose(&mut proposer);
     assert_eq!([1, 2].map(|_| retransmission_recipients(&mut proposer).len()), [0, 1]);
 }
@@ -96,7 +96,7 @@ fn membership_change_needs_both_quorums_and_fills_the_old_slots() {
         proposals_in(receive_all(&mut proposer, 4, promise_pages(&[], 0))),
         [(0, Entry::Noop), (1, Entry::Noop)]
     );
-    mark_chosen_below(&mut proposer, 2);
+    report_chosen_below(&mut proposer, 2);
     assert!(!proposer.has_room(), "s2 has other voters");
 
     // Completing the change ends the sparing.
