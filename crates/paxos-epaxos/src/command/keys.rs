@@ -47,7 +47,8 @@ pub struct Cell<S> {
     /// newer state.
     pub version: u64,
     /// The highest commands that have accessed this key.
-    pub numbers: KeyCounters,
+    #[cfg_attr(feature = "serde", serde(rename = "numbers"))] // the name in recorded runs
+    pub counters: KeyCounters,
 }
 
 /// The highest IDs among the commands that have accessed a key. They are kept after the commands themselves have been
@@ -133,7 +134,7 @@ impl<C: Command> Keys<C> {
         // Any other command conflicts with the writes on its key. A write also conflicts with the reads of that key and
         // with the reads of all keys.
         let mut deps = if access.writes() { select(&self.all_keys).reads.clone() } else { Deps::default() };
-        if let Some(HighestIds { reads, writes }) = self.cells.get(key).map(|cell| select(&cell.numbers)) {
+        if let Some(HighestIds { reads, writes }) = self.cells.get(key).map(|cell| select(&cell.counters)) {
             deps.merge(writes);
             if access.writes() {
                 deps.merge(reads);
@@ -152,10 +153,10 @@ impl<C: Command> Keys<C> {
     ) {
         match access {
             Access::Writes(key) => {
-                select(&mut self.cell_or_default(key).numbers).writes.add(id);
+                select(&mut self.cell_or_default(key).counters).writes.add(id);
                 select(&mut self.all_keys).writes.add(id);
             }
-            Access::Reads(key) => select(&mut self.cell_or_default(key).numbers).reads.add(id),
+            Access::Reads(key) => select(&mut self.cell_or_default(key).counters).reads.add(id),
             Access::ReadsAll => select(&mut self.all_keys).reads.add(id),
         }
     }

@@ -47,8 +47,8 @@ impl<C: Command> Replica<C> {
             }
             Message::PreAcceptOk { deps, .. } => self.missing_past_in_deps(deps),
             Message::Page(page) => {
-                let key_numbers = page.keys.iter().map(|(_, cell)| &cell.numbers);
-                let all_numbers = key_numbers.chain(page.end.iter().map(|(_, global_numbers)| global_numbers));
+                let key_counters = page.keys.iter().map(|(_, cell)| &cell.counters);
+                let all_numbers = key_counters.chain(page.end.iter().map(|(_, global_counters)| global_counters));
                 all_numbers
                     .flat_map(|numbers| numbers.seen.reads_and_writes())
                     .find_map(|deps| self.missing_past_in_deps(deps))

@@ -86,18 +86,18 @@ impl<C: Command> SnapshotTransfers<C> {
 }
 
 impl<C: Command> Replica<C> {
-    /// Splits this node's state into snapshot pages. `copy_numbers` decides which of each key's command IDs they
+    /// Splits this node's state into snapshot pages. `copy_counters` decides which of each key's command IDs they
     /// include.
-    pub(crate) fn snapshot_pages(&self, copy_numbers: fn(&KeyCounters) -> KeyCounters) -> Vec<PageOf<C>> {
+    pub(crate) fn snapshot_pages(&self, copy_counters: fn(&KeyCounters) -> KeyCounters) -> Vec<PageOf<C>> {
         let ExecutedSet { prefix, after_gap } = &self.instances.executed;
         let copy_cell = |cell: &Cell<C::State>| Cell {
             state: cell.state.clone(),
             version: cell.version,
-            numbers: copy_numbers(&cell.numbers),
+            counters: copy_counters(&cell.counters),
         };
         let cells = self.keys.cells.iter().map(|(key, cell)| (key.clone(), copy_cell(cell)));
         // Skip the keys whose copy holds nothing.
-        let cells = cells.filter(|(_, cell)| cell.numbers != KeyCounters::default() || cell.version > 0);
+        let cells = cells.filter(|(_, cell)| cell.counters != KeyCounters::default() || cell.version > 0);
 
         let mut key_chunks = chunks(cells, |(key, cell)| METADATA_BYTES + C::bytes_of(key, &cell.state)).peekable();
         let mut id_chunks = chunks(after_gap.iter().copied(), size_of_val).peekable();
@@ -110,7 +110,7 @@ impl<C: Command> Replica<C> {
             let page_keys = key_chunks.next().unwrap_or_default();
             let page_ids = id_chunks.next().unwrap_or_default();
             let is_last = key_chunks.peek().is_none() && id_chunks.peek().is_none();
-            let end = is_last.then(|| (prefix.clone(), copy_numbers(&self.keys.all_keys)));
+            let end = is_last.then(|| (prefix.clone(), copy_counters(&self.keys.all_keys)));
             pages.push(Page { snapshot: snapshot_id, index, keys: page_keys, later: page_ids, end });
         }
         pages
@@ -198,23 +198,23 @@ impl<C: Command> Replica<C> {
         // A first page discards whatever is left of an incomplete snapshot.
         self.transfers.pending_pages.truncate(page.index as usize);
         self.transfers.pending_pages.push(page);
-        let Some((executed_prefix, global_numbers)) = end else { return };
+        let Some((executed_prefix, global_counters)) = end else { return };
 
         // The commands that the snapshot lists as seen now count as seen here too.
         let pages = self.transfers.pending_pages.iter();
-        let key_numbers = pages.flat_map(|page| &page.keys).map(|(_, cell)| &cell.numbers);
-        for deps in key_numbers.chain([&global_numbers]).flat_map(|numbers| numbers.seen.reads_and_writes()) {
+        let key_counters = pages.flat_map(|page| &page.keys).map(|(_, cell)| &cell.counters);
+        for deps in key_counters.chain([&global_counters]).flat_map(|counters| counters.seen.reads_and_writes()) {
             self.keys.highest_seen.merge(deps);
         }
-        self.keys.all_keys.merge(&global_numbers);
+        self.keys.all_keys.merge(&global_counters);
 
         // Keep the newer state of each key.
         let mut executed_after_gap = Vec::new();
         for Page { keys, later: ids_after_gap, .. } in core::mem::take(&mut self.transfers.pending_pages) {
             executed_after_gap.extend(ids_after_gap);
-            for (key, Cell { state, version, numbers }) in keys {
+            for (key, Cell { state, version, counters }) in keys {
                 self.keys.update_cell(&key, |local_cell| {
-                    local_cell.numbers.merge(&numbers);
+                    local_cell.counters.merge(&counters);
                     if version > local_cell.version {
                         local_cell.state = state;
                         local_cell.version = version;

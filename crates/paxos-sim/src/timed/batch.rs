@@ -172,11 +172,11 @@ impl<S: System + ?Sized> Engine<'_, S> {
             InboxEvent::Fire(timer, generation) if self.is_timer_active(position, *timer, *generation) => Some(*timer),
             _ => None,
         };
-        let overdue = BatchOrder::of(self.world.process(*id), inbox.range(..timer_count).filter_map(active_timer));
+        let order = BatchOrder::of(self.world.process(*id), inbox.range(..timer_count).filter_map(active_timer));
 
         // In the common case, nothing has to wait and the batch is the whole inbox.
         let Machine { inbox, collected_events: collected, .. } = &mut self.nodes[position];
-        if collected.take().is_none() && overdue.admits_requests {
+        if collected.take().is_none() && order.admits_requests {
             return inbox.len();
         }
 
@@ -190,12 +190,12 @@ impl<S: System + ?Sized> Engine<'_, S> {
             let is_collected = index < queued_timers + input_count;
             let (is_admitted, remaining_count) = match &event {
                 InboxEvent::Fire(timer, _) => {
-                    (index < timer_count && Some(*timer) == overdue.first, &mut remaining_timers)
+                    (index < timer_count && Some(*timer) == order.first, &mut remaining_timers)
                 }
                 InboxEvent::Deliver(..) | InboxEvent::ConnectionClosed(_) => {
-                    (is_collected && overdue.admits_messages, &mut remaining_inputs)
+                    (is_collected && order.admits_messages, &mut remaining_inputs)
                 }
-                InboxEvent::Request(..) => (is_collected && overdue.admits_requests, &mut remaining_inputs),
+                InboxEvent::Request(..) => (is_collected && order.admits_requests, &mut remaining_inputs),
             };
             if is_admitted {
                 *remaining_count -= 1;
@@ -209,7 +209,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
         *inbox = batch;
         inbox.append(&mut postponed);
         let remaining_events = CollectedEvents { timer_count: remaining_timers, input_count: remaining_inputs };
-        *collected = if overdue.admits_requests { None } else { Some(remaining_events) };
+        *collected = if order.admits_requests { None } else { Some(remaining_events) };
         batch_len
     }
 

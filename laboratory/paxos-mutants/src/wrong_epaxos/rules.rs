@@ -147,7 +147,7 @@ impl WrongEpaxos {
         for mut record in records {
             if let Record::Page(page) = &mut record {
                 for (_, cell) in &mut page.keys {
-                    cell.numbers = keep(&cell.numbers);
+                    cell.counters = keep(&cell.counters);
                 }
                 if let Some((_, numbers)) = &mut page.end {
                     *numbers = keep(numbers);
