@@ -19,7 +19,7 @@ use alloc::{collections::BTreeMap, string::ToString};
 use core::{fmt, mem};
 
 use paxos_messages::multi::Hello;
-use paxos_process::{NodeId, NodeSet};
+use paxos_process::{Effects, NodeId, NodeSet};
 use paxos_quorums::Quorums;
 
 use crate::Configuration;
@@ -35,15 +35,6 @@ pub struct Identity {
     pub is_changeable: bool,
 }
 
-impl Identity {
-    /// Creates the message that tells a peer this identity. `newest` is the replica's current configuration.
-    #[must_use]
-    pub fn hello(&self, newest: Option<&Configuration>, is_reply: bool) -> Hello {
-        let has_changed = newest.is_some_and(|configuration| configuration.members.number > 0);
-        Hello { identity: self.to_string(), has_changed, is_reply }
-    }
-}
-
 /// Formats the identity as in `n1 in {n1,n2,n3} 2 of 3, changeable`. Logs and messages contain this text, so it must
 /// not change.
 impl fmt::Display for Identity {
@@ -51,6 +42,29 @@ impl fmt::Display for Identity {
         let Self { node, quorums, is_changeable } = self;
         let kind = if *is_changeable { "changeable" } else { "fixed" };
         write!(f, "{node} in {} {quorums}, {kind}", quorums.members())
+    }
+}
+
+/// What an [`IdentityCheck`] needs to know about the replica that runs it. `M` is the type of the protocol's messages.
+#[derive(Debug)]
+pub struct LocalReplica<M> {
+    identity: Identity,
+    is_new: bool,
+    /// Whether the replica has been through a membership change.
+    has_changed: bool,
+    to_message: fn(Hello) -> M,
+}
+
+impl<M> LocalReplica<M> {
+    /// Describes a replica whose current configuration is `newest`. It `is_new` if it has never taken part in the log.
+    pub fn new(identity: Identity, is_new: bool, newest: Option<&Configuration>, to_message: fn(Hello) -> M) -> Self {
+        let has_changed = newest.is_some_and(|configuration| configuration.members.number > 0);
+        Self { identity, is_new, has_changed, to_message }
+    }
+
+    /// Creates the message that tells a peer this replica's identity.
+    fn hello(&self, is_reply: bool) -> M {
+        (self.to_message)(Hello { identity: self.identity.to_string(), has_changed: self.has_changed, is_reply })
     }
 }
 
@@ -101,36 +115,76 @@ impl<M> IdentityCheck<M> {
         self.is_recorded = true;
     }
 
-    /// Starts the comparison with the peers. Call this if the replica `own_id` is new when it starts.
-    pub const fn start_as_new(&mut self, own_id: NodeId) {
-        if self.is_recorded {
+    /// If the replica is new, asks its `peers` to confirm its settings. Call this when it starts.
+    pub fn start<R, T, O>(&mut self, local: &LocalReplica<M>, peers: NodeSet, out: &mut Effects<M, R, T, O>) {
+        if self.is_recorded && local.is_new {
             let all_nodes = NodeSet::first(NodeId::LIMIT - 1).with(NodeId(0));
-            self.unconfirmed = all_nodes.without(own_id);
+            self.unconfirmed = all_nodes.without(local.identity.node);
+            self.greet(local, peers, out);
         }
     }
 
-    /// The nodes whose messages the replica must not handle yet.
+    /// Sends `Hello` to those of `nodes` that have yet to confirm the replica's settings.
+    pub fn greet<R, T, O>(&self, local: &LocalReplica<M>, nodes: NodeSet, out: &mut Effects<M, R, T, O>) {
+        let recipients = nodes.intersection(self.unconfirmed);
+        if !recipients.is_empty() {
+            out.send(recipients, local.hello(/* is_reply */ false));
+        }
+    }
+
+    /// Whether the replica may handle messages from `node`, as far as their settings are concerned.
     #[inline]
     #[must_use]
-    pub const fn unconfirmed(&self) -> NodeSet {
-        self.unconfirmed
+    pub const fn trusts(&self, node: NodeId) -> bool {
+        !self.unconfirmed.contains(node)
     }
 
-    /// Keeps a message from an unconfirmed `peer` until its next `Hello`.
-    pub fn defer(&mut self, peer: NodeId, message: M) {
-        self.deferred.insert(peer, message);
+    /// If `peer` is unconfirmed, keeps its message until its next `Hello`, and asks for one.
+    pub fn defer<R, T, O>(&mut self, local: &LocalReplica<M>, peer: NodeId, message: M, out: &mut Effects<M, R, T, O>) {
+        if !self.trusts(peer) {
+            self.deferred.insert(peer, message);
+            self.greet(local, NodeSet::only(peer), out);
+        }
     }
 
-    /// Returns whether a new replica may start an election now. If not, the election is deferred.
-    pub fn try_campaign(&mut self, own: &Identity) -> bool {
-        let confirmed = own.quorums.members().difference(self.unconfirmed);
-        self.is_campaign_deferred = !own.quorums.is_phase1(confirmed);
+    /// Returns whether the replica may start an election now. If not, the election is deferred.
+    pub fn try_campaign(&mut self, local: &LocalReplica<M>) -> bool {
+        if !local.is_new {
+            return true;
+        }
+
+        let quorums = local.identity.quorums;
+        self.is_campaign_deferred = !quorums.is_phase1(quorums.members().difference(self.unconfirmed));
         !self.is_campaign_deferred
     }
 
-    /// Returns whether an election was deferred, and forgets it.
-    pub fn take_deferred_campaign(&mut self) -> bool {
-        mem::take(&mut self.is_campaign_deferred)
+    /// Returns whether an election was deferred and is still needed, and forgets it.
+    pub fn take_deferred_campaign(&mut self, local: &LocalReplica<M>) -> bool {
+        mem::take(&mut self.is_campaign_deferred) && local.is_new
+    }
+
+    /// Handles a `Hello`, and replies to it unless it is a reply itself. If the identities match, returns the message
+    /// that was waiting for this.
+    ///
+    /// # Panics
+    ///
+    /// Panics if a new replica finds that its own settings are probably wrong.
+    pub fn on_hello<R, T, O>(
+        &mut self,
+        local: &LocalReplica<M>,
+        peer: NodeId,
+        hello: &Hello,
+        out: &mut Effects<M, R, T, O>,
+    ) -> Option<M> {
+        if peer.0 >= NodeId::LIMIT {
+            return None;
+        }
+
+        let deferred_message = self.compare(&local.identity, local.is_new, peer, hello);
+        if !hello.is_reply {
+            out.send(NodeSet::only(peer), local.hello(/* is_reply */ true));
+        }
+        deferred_message
     }
 
     /// Compares the identity of `peer` with the replica's `own`. If they match, returns the message that was waiting
@@ -141,7 +195,7 @@ impl<M> IdentityCheck<M> {
     /// Panics if they differ, the replica `is_new`, and the peer is either one of the replica's initial members or has
     /// been through a membership change. Any other peer may be a new node with the wrong settings, which must not stop
     /// a correct one. For the same reason, only a reply causes a panic.
-    pub fn on_hello(&mut self, own: &Identity, is_new: bool, peer: NodeId, hello: &Hello) -> Option<M> {
+    fn compare(&mut self, own: &Identity, is_new: bool, peer: NodeId, hello: &Hello) -> Option<M> {
         if !self.is_recorded {
             return None;
         }

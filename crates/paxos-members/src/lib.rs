@@ -54,7 +54,7 @@ mod text;
 pub use addition::Addition;
 pub use configuration::{Change, Configuration, Members};
 #[doc(hidden)]
-pub use identity::{Identity, IdentityCheck};
+pub use identity::{Identity, IdentityCheck, LocalReplica};
 pub use membership::{Changeable, Commands, Membership, Opaque};
 pub use objection::Objection;
 pub use paxos_messages as messages;

@@ -6,7 +6,7 @@
 //! | `may_promise`, `defer_prepare` | `replica/leases.rs` |
 //! | `listens_to`, `may_propose`, `may_vote_for`, `may_count`, `notify_learned` | `replica/membership.rs` |
 //! | `is_recovering`, `retry_recovery`, `notify_elected` | `replica/recovery.rs` |
-//! | `may_trust`, `on_stranger`, `greet`, `try_campaign_with_identity` | `identity.rs` |
+//! | `defer_message`, `notify_election_timeout`, `try_campaign_with_identity` | `replica/identity.rs` |
 //!
 //! The hooks in this file each involve several extensions and determine the order in which they run.
 
@@ -16,6 +16,12 @@ use paxos_process::{NodeId, Value};
 use crate::{Replica, replica::membership::Transition};
 
 impl<V: Value> Replica<V> {
+    /// Whether this node may handle a message from `node`. A membership or an unconfirmed identity can prevent this.
+    #[inline(always)]
+    pub(crate) fn may_receive_from(&self, node: NodeId) -> bool {
+        self.listens_to(node) && self.identity_check.trusts(node)
+    }
+
     /// Whether this node may open a ballot now. The `try_…` hooks come last because, if they return false, they also
     /// schedule an election for later.
     pub(crate) fn try_campaign(&mut self) -> bool {

@@ -169,8 +169,7 @@ impl<V: Value> Replica<V> {
     /// the leader doesn't expect a reply. Ignores all other messages.
     pub fn on_early_heartbeat(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
         let Message::Heartbeat { ballot, .. } = message else { return };
-        let is_trusted = self.listens_to(from) && self.may_trust(from);
-        if is_trusted && self.follow_heartbeat(from, ballot, message, out) {
+        if self.may_receive_from(from) && self.follow_heartbeat(from, ballot, message, out) {
             self.retransmit_recovery_requests(out);
         }
         self.check_invariants();

@@ -51,7 +51,7 @@
 //! | `replica/retransmission.rs` | not retransmitting values that are still queued on a saturated link ([`Replica::with_receipts`]), and promptly retransmitting lost ones ([`Tuning::detects_loss`]) |
 //! | `replica/thrifty.rs` | sending proposals to a quorum instead of to all nodes: [`Replica::thrifty`] |
 //! | `replica/membership.rs` | membership changes: [`Replica::changeable`] |
-//! | `identity.rs` | checking that a node has the same initial members as its records and its peers |
+//! | `replica/identity.rs` | checking that a node has the same initial members as its records and its peers |
 //! | `replica/recovery.rs` | recovering a node that has lost its disk: [`Recovery`] |
 //!
 //! # Example
@@ -130,7 +130,6 @@ mod restart;
 mod extensions;
 
 mod batching;
-mod identity;
 mod reads;
 mod tuning;
 

@@ -5,6 +5,7 @@
 mod constructors;
 
 // The extensions that keep state in a node.
+mod identity;
 pub(crate) mod leases;
 pub(crate) mod long_election;
 pub(crate) mod membership;
@@ -146,7 +147,7 @@ impl<V: Value> Replica<V> {
             // `replica/recovery.rs`
             Message::Recall { incarnation } => self.on_recall(from, incarnation, out),
             Message::Remind { incarnation, highest } => self.on_remind(from, incarnation, highest, out),
-            // `identity.rs`
+            // `replica/identity.rs`
             Message::Hello(hello) => self.on_hello(from, &hello, out),
         }
     }
@@ -164,7 +165,7 @@ impl<V: Value> Replica<V> {
     fn handle_timeout(&mut self, timer: Timer, out: &mut Effects<V>) {
         match timer {
             Timer::Election => {
-                self.greet(self.others(), out);
+                self.notify_election_timeout(out); // a hook: see `extensions.rs`
                 self.on_election_timeout(out);
             }
             Timer::Heartbeat => self.on_heartbeat_timeout(out),
@@ -203,10 +204,11 @@ impl<V: Value> Process for Replica<V> {
     fn step(&mut self, event: Event<V>, out: &mut Effects<V>) {
         match event {
             Event::Start => self.on_start(out),
-            Event::Receive { from, message } if self.listens_to(from) && self.may_trust(from) => {
+            Event::Receive { from, message } if self.may_receive_from(from) => {
                 self.handle_message(from, message, out);
             }
-            Event::Receive { from, message } => self.on_stranger(from, message, out),
+            // Only an extension can veto a sender, so the protocol from the paper never gets here.
+            Event::Receive { from, message } => self.defer_message(from, message, out),
             Event::Timeout(timer) => self.handle_timeout(timer, out),
             Event::Request(request) => self.handle_request(request, out),
         }

@@ -8,7 +8,7 @@
 //! | `listens_to`, `voters`, `others`, `may_propose`, `notify_proposed`, `notify_written` | `replica/membership.rs` |
 //! | `try_reply_early`, `reply_recipients` | `replica/early_replies.rs` |
 //! | `keep_if_early`, `handle_early_messages`, `try_fill_gap`, `notify_new_term` | `replica/delays.rs` |
-//! | `may_trust`, `on_stranger`, `greet`, `try_campaign_with_identity` | `identity.rs` |
+//! | `defer_message`, `notify_election_timeout`, `try_campaign_with_identity` | `replica/identity.rs` |
 //!
 //! The hooks in this file each involve several extensions and determine the order in which they run.
 
@@ -17,6 +17,12 @@ use paxos_process::{NodeId, Value};
 use crate::{Effects, Replica};
 
 impl<V: Value> Replica<V> {
+    /// Whether this node may handle a message from `node`. A membership or an unconfirmed identity can prevent this.
+    #[inline(always)]
+    pub(crate) fn may_receive_from(&self, node: NodeId) -> bool {
+        self.listens_to(node) && self.identity_check.trusts(node)
+    }
+
     /// Whether this node may start an election now. The `try_…` hooks come last because, if they return false, they
     /// also schedule an election for later.
     pub(crate) fn try_campaign(&mut self) -> bool {

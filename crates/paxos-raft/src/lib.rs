@@ -70,7 +70,7 @@
 //! | `batching.rs` | batching commands that arrive together into one message and one record |
 //! | `transfer.rs` | leadership transfer |
 //! | `replica/membership.rs` | membership changes: [`Replica::changeable`] |
-//! | `identity.rs` | checking that a node has the same initial members as its records and its peers |
+//! | `replica/identity.rs` | checking that a node has the same initial members as its records and its peers |
 //!
 //! As in `paxos-multi`, the failure detector and reads come from `paxos-leader`, and snapshot transfer comes from
 //! `paxos-messages`.
@@ -151,7 +151,6 @@ mod restart;
 mod extensions;
 
 mod batching;
-mod identity;
 mod reads;
 mod transfer;
 mod tuning;

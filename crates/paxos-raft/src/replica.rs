@@ -8,6 +8,7 @@ mod constructors;
 pub(crate) mod bookmark;
 pub(crate) mod delays;
 pub(crate) mod early_replies;
+mod identity;
 pub(crate) mod leases;
 pub(crate) mod membership;
 mod retransmission;
@@ -168,7 +169,7 @@ impl<V: Value> Replica<V> {
             // `batching.rs`
             Message::AppendAll { .. } => self.on_append_all(from, message, out),
 
-            // `identity.rs`
+            // `replica/identity.rs`
             Message::Hello(hello) => self.on_hello(from, &hello, out),
         }
     }
@@ -186,7 +187,7 @@ impl<V: Value> Replica<V> {
     fn handle_timeout(&mut self, timer: Timer, out: &mut Effects<V>) {
         match timer {
             Timer::Election => {
-                self.greet(self.others(), out);
+                self.notify_election_timeout(out); // a hook: see `extensions.rs`
                 self.on_election_timeout(out);
             }
             Timer::Heartbeat => self.on_heartbeat_timeout(out),
@@ -223,14 +224,15 @@ impl<V: Value> Process for Replica<V> {
     fn step(&mut self, event: Event<V>, out: &mut Effects<V>) {
         match event {
             Event::Start => self.on_start(out),
-            Event::Receive { from, message } if self.listens_to(from) && self.may_trust(from) => {
+            Event::Receive { from, message } if self.may_receive_from(from) => {
                 self.check_leader_completeness(&message);
                 if !self.try_reply_early(from, &message, out) {
                     self.handle_message(from, message, out);
                     self.handle_early_messages(out);
                 }
             }
-            Event::Receive { from, message } => self.on_stranger(from, message, out),
+            // Only an extension can veto a sender, so the protocol from the paper never gets here.
+            Event::Receive { from, message } => self.defer_message(from, message, out),
             Event::Timeout(timer) => self.handle_timeout(timer, out),
             Event::Request(request) => self.handle_request(request, out),
         }
