@@ -33,8 +33,8 @@ pub trait Visitor<V: Word>: Sized {
     /// The result of the task.
     type Output;
 
-    /// The tuning options to enable in the processes. A real node uses [`Tuning::SHIPPED`], whereas a script or
-    /// recorded run uses [the options in its header](crate::tuning).
+    /// The tuning options to enable in the processes. A real node uses [`Tuning::SHIPPED`] with a measured lag, whereas
+    /// a script or recorded run uses [the options in its header](crate::tuning).
     fn tuning(&self) -> Tuning {
         Tuning::NONE
     }

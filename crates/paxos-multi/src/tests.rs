@@ -301,8 +301,8 @@ fn stale_progress_blocks_a_transfer_unless_the_driver_checks_the_lag() {
     let target = NodeId(2);
     for driver_checks_lag in [false, true] {
         let mut cluster = Cluster::with_replicas(majority(2), |id| {
-            let replica = Replica::new(id, majority(2), Options::default()).tuned(Tuning::NONE);
-            if driver_checks_lag { replica.measured() } else { replica }
+            let tuning = if driver_checks_lag { Tuning::NONE.with_measured_lag() } else { Tuning::NONE };
+            Replica::new(id, majority(2), Options::default()).tuned(tuning)
         });
         cluster.request(leader, Request::Campaign).deliver_all();
         cluster.fire(leader, Timer::Heartbeat);

@@ -13,7 +13,8 @@ pub(crate) enum LagCheck {
     /// The replica decides. It has no clock and the target's latest report may be stale, so it tolerates a fixed number
     /// of missing slots.
     ByReplica,
-    /// The driver (the code that runs the replica) decides: see [`Replica::measured`].
+    /// The driver (the code that runs the replica) decides, which [`measured`](paxos_messages::Tuning::measured)
+    /// declares. The replica's own limit would always rule out a distant node in a busy cluster.
     ByDriver,
 }
 
@@ -28,16 +29,6 @@ impl LagCheck {
 }
 
 impl<V: Value> Replica<V> {
-    /// Declares that the driver measures each node's lag itself, and only requests transfers to nodes that are keeping
-    /// up. Otherwise, the leader ignores a transfer to a node whose reported progress is more than 1,024 slots behind,
-    /// which is always true of a distant node in a busy cluster. This call has no effect with
-    /// [`catch_up_first`](paxos_messages::Tuning::catch_up_first).
-    #[must_use]
-    pub const fn measured(mut self) -> Self {
-        self.lag_check = LagCheck::ByDriver;
-        self
-    }
-
     /// Whether `node` has replied recently and can fetch its missing slots from the log.
     pub(crate) fn is_nearly_caught_up(&self, node: NodeId) -> bool {
         let lag = self.learner.learned().0.saturating_sub(self.progress.learned_by(node).0);
