@@ -3,46 +3,40 @@
 //! The node connects to each peer in the same way as an operator's tool, and requests its *samples*, which are digests
 //! of its state at certain slots. The protocols therefore need no message for this. If the states differ, the node logs
 //! an error, and its [`DivergenceTracker`] decides whether it is *suspended*, which means that it serves no clients.
+//! The [`Suspender`] carries out that decision.
 
 use std::{
     collections::BTreeMap,
-    fs,
-    path::PathBuf,
     sync::{
-        Arc, Weak,
+        Arc,
         atomic::{AtomicU64, Ordering::Relaxed},
         mpsc::{self, RecvTimeoutError, TryRecvError},
     },
     time::{Duration, Instant},
 };
 
-use paxos_host::{
-    divergence::{Comparison, Decision, DivergenceTracker},
-    successor::{TransferReason, choose_successor},
-};
+use paxos_host::divergence::{Comparison, Decision, DivergenceTracker};
 use paxos_kv::{Ask, Reply, client::Config};
-use paxos_messages::Slot;
 use paxos_node::{ClientError, Roster};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
-use tracing::{error, info, warn};
+use tracing::{error, info};
 
 use crate::{
     NodeError,
-    data::markers::{self, DIVERGED_FILE},
     node::{
         monitor::Monitor,
         owner::{Owner, StoreHandle},
         responder::Responder,
         settings::Settings,
-        suspension::rejection_reason,
+        suspender::{Suspender, suspended_since},
     },
     operator::{
         inspect::{SLOW_NODE_TIMEOUT, ask, query_node},
         readiness::Readiness,
         samples::{Sampler, Samples},
         states::{ADVICE, confirmed_log_end},
-        wire::{Question, WireRequest, unpack},
+        wire::{Question, unpack},
     },
     os::threads::spawn,
 };
@@ -54,13 +48,6 @@ pub(crate) struct ComparisonResults {
     pub(crate) diverged_peers: AtomicU64,
     /// The latest slot at which the state was compared.
     pub(crate) latest_slot: AtomicU64,
-}
-
-/// Returns the slot at which the node's state had diverged, if the node was suspended when it last stopped.
-pub(crate) fn suspended_since(settings: &Settings) -> Result<Option<Slot>, NodeError> {
-    let marker = markers::read(&settings.data_dir, DIVERGED_FILE)?;
-    // A crash can leave the marker empty. A match at any slot then ends the suspension.
-    Ok(marker.map(|slot| Slot(slot.trim().parse().unwrap_or(0))))
 }
 
 /// Starts comparing states on a new thread, which runs until the returned sender is dropped.
@@ -79,18 +66,14 @@ pub(crate) fn start(
         client_config,
         fixed_quorums: roster.is_none().then_some(settings.quorums),
         roster: roster.unwrap_or_else(|| Roster::new(settings.id, settings.peers.clone())),
-        data_dir: settings.data_dir.clone(),
-        has_custom_machine: settings.program.is_some(),
         sampler: responder.sampler.clone(),
         monitor: responder.monitor.clone(),
-        owner: Arc::downgrade(owner),
         tracker: DivergenceTracker::new(settings.id, suspended_since(settings)?),
-        saved_suspension: None,
-        is_process_suspended: false,
+        suspender: Suspender::new(settings, responder.monitor.clone(), owner),
         results: Arc::clone(&results),
     };
 
-    comparer.update_process(&*store);
+    comparer.suspender.update_process(&*store);
     spawn(&format!("{} compare", settings.id), move || comparer.run(&*store, &stop_receiver))
         .map_err(NodeError::from_thread_spawn)?;
     Ok((results, stop_sender))
@@ -105,17 +88,10 @@ struct StateComparer {
     fixed_quorums: Option<Quorums>,
     /// The peers' current addresses.
     roster: Roster,
-    data_dir: PathBuf,
-    has_custom_machine: bool,
     sampler: Sampler,
     monitor: Monitor,
-    /// A weak reference, because this thread may outlive the node while it waits for a peer.
-    owner: Weak<dyn Owner>,
     tracker: DivergenceTracker,
-    /// The slot of the suspension that this thread has logged and written to the data directory.
-    saved_suspension: Option<Slot>,
-    /// Whether the store's process has been told that the node is suspended.
-    is_process_suspended: bool,
+    suspender: Suspender,
     results: Arc<ComparisonResults>,
 }
 
@@ -171,8 +147,8 @@ impl StateComparer {
             // A node that has stopped in the meantime no longer owns its data directory.
             if stop_receiver.try_recv() == Err(TryRecvError::Empty) {
                 self.end_round(peers.keys().copied().collect(), start.elapsed());
-                self.update_process(store);
-                self.transfer_leadership(store, successors);
+                self.suspender.update_process(store);
+                self.suspender.transfer_leadership(store, successors);
             }
         }
     }
@@ -278,75 +254,9 @@ impl StateComparer {
         let decision = self.tracker.end_round(&quorums, connected, now);
         self.monitor.set_in_doubt(self.tracker.is_in_doubt());
         match decision {
-            Decision::Serve => self.resume(),
-            Decision::Suspend { since } => self.suspend(since),
+            Decision::Serve => self.suspender.resume(),
+            Decision::Suspend { since } => self.suspender.suspend(since),
         }
-    }
-
-    /// Tells the store's process when a suspension has started or ended. If that fails, the next round tries again.
-    fn update_process(&mut self, store: &dyn StoreHandle) {
-        let is_suspended = self.monitor.is_suspended();
-        if is_suspended != self.is_process_suspended && store.submit(WireRequest::Suspended(is_suspended)).is_ok() {
-            self.is_process_suspended = is_suspended;
-        }
-    }
-
-    /// Stops serving clients, and leaves a marker so that a restart doesn't end the suspension.
-    fn suspend(&mut self, since: Slot) {
-        let node = self.node;
-        let previous_suspension = self.saved_suspension.replace(since);
-
-        if previous_suspension.is_none() {
-            self.monitor.set_suspended(true);
-            if let Some(owner) = self.owner.upgrade() {
-                owner.on_suspended();
-            }
-            let reason = rejection_reason(self.has_custom_machine);
-            error!(target: "paxos::node", %node, "{node} has stopped serving clients: {reason}");
-        }
-
-        if previous_suspension != Some(since)
-            && let Err(error) = markers::write(&self.data_dir, DIVERGED_FILE, &since.0.to_string())
-        {
-            warn!(
-                target: "paxos::node", %node, %error,
-                "cannot write the file `{DIVERGED_FILE}`, so a restart would let this node serve clients again"
-            );
-        }
-    }
-
-    /// Ends the suspension, if there is one.
-    fn resume(&mut self) {
-        if !self.monitor.is_suspended() {
-            return;
-        }
-
-        // If this fails, the node is suspended after its next start until it has compared its state.
-        let _ = fs::remove_file(self.data_dir.join(DIVERGED_FILE));
-        self.saved_suspension = None;
-        self.monitor.set_suspended(false);
-
-        let node = self.node;
-        info!(target: "paxos::node", %node, "{node} is serving clients again, because a quorum shares its state");
-    }
-
-    /// Transfers leadership to one of `successors`, if this node is a suspended leader and one of them can take over.
-    fn transfer_leadership(&self, store: &dyn StoreHandle, successors: NodeSet) {
-        if !self.monitor.is_suspended() {
-            return;
-        }
-
-        // Only a leader has possible successors.
-        let mut followers = self.monitor.readiness().possible_successors(|peer| store.stats().last_sync_of(peer));
-        followers.retain(|follower| successors.contains(follower.node));
-        let Some(successor) = choose_successor(TransferReason::Stopping(NodeSet::EMPTY), &followers) else { return };
-
-        let to = successor.node;
-        warn!(
-            target: "paxos::node", node = %self.node, %to,
-            "transferring leadership, because this node's state has diverged"
-        );
-        let _ = store.submit(Ask::Transfer(to).into()); // if this fails, the next round tries again
     }
 }
 

@@ -19,5 +19,6 @@ pub(crate) mod responder;
 mod security;
 pub(crate) mod settings;
 pub(crate) mod slow_slots;
+pub(crate) mod suspender;
 pub(crate) mod suspension;
 pub(crate) mod target;

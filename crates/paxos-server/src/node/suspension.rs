@@ -1,5 +1,5 @@
 //! Keeps a *suspended* node, whose state has diverged, from responding to clients with anything that depends on that
-//! state. `comparison.rs` starts and ends a suspension.
+//! state. `suspender.rs` starts and ends a suspension.
 //!
 //! The node still handles the requests that only need its log, so that an operator can take a backup, change the
 //! members and add a node, and so that a healthy follower can confirm its reads.

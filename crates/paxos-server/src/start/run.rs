@@ -22,9 +22,10 @@ use crate::{
     NodeError, Protocol,
     data::bookmark::BookmarkFile,
     node::{
-        comparison, event_log::EventLog, membership::Membership, monitor::Monitor, observer::NodeObserver,
+        event_log::EventLog, membership::Membership, monitor::Monitor, observer::NodeObserver,
         program_survey::ProgramSurvey, recording::RecordingObserver, recovery::RecoveryTracker,
         replay_guard::ReplayGuard, responder::Responder, settings::Settings, slow_slots::SlowSlotDetector,
+        suspender::suspended_since,
     },
     options::{advice::recovery_explanation, identity::COORDINATION_MACHINE},
     start::{
@@ -81,7 +82,7 @@ impl Host {
             bookmark: bookmark_file,
             replay_guard,
         };
-        observer.monitor.set_suspended(comparison::suspended_since(settings)?.is_some());
+        observer.monitor.set_suspended(suspended_since(settings)?.is_some());
         let responder = build_responder(settings, &observer);
 
         // Register the *witnesses*, which are notified as commands are applied, along with the hook that samples the
