@@ -1,14 +1,17 @@
 //! Runs the bank the way a user would, with a cluster of processes and a separate process for each request.
 
 use std::{
-    fs,
+    fs::{self, File},
     io::{BufRead, BufReader},
-    path::Path,
+    path::{Path, PathBuf},
     process::{Child, Command, Output, Stdio},
 };
 
 /// The process that runs `bank cluster`. Its nodes exit when it does.
-struct Cluster(Child);
+struct Cluster {
+    process: Child,
+    dir: PathBuf,
+}
 
 impl Cluster {
     /// Starts the cluster and waits until all three nodes are ready.
@@ -16,14 +19,19 @@ impl Cluster {
         let mut child = bank_command("cluster", dir).stderr(Stdio::piped()).spawn().unwrap();
         let lines = BufReader::new(child.stderr.take().unwrap()).lines().map(Result::unwrap);
         assert_eq!(lines.filter(|line| line.contains("is ready")).take(3).count(), 3);
-        Self(child)
+        Self { process: child, dir: dir.to_owned() }
     }
 }
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        self.0.kill().unwrap();
-        self.0.wait().unwrap();
+        self.process.kill().unwrap();
+        self.process.wait().unwrap();
+
+        // The nodes still write to their directories while they stop. Each holds a lock until it has finished.
+        for node in ["n1", "n2", "n3"] {
+            File::open(self.dir.join(node).join("lock")).unwrap().lock().unwrap();
+        }
     }
 }
 
