@@ -65,13 +65,15 @@ impl ReplayGuard {
         }))
     }
 
-    /// Saves the digest of a node that has stopped cleanly. A node that hasn't got beyond the saved slot keeps the
-    /// earlier digest, which covers at least as much.
+    /// Saves the digest of a node that has stopped cleanly. A node that hasn't reached the saved slot keeps the earlier
+    /// digest, which covers more. At the same slot it saves a new one, because a snapshot may have replaced some of the
+    /// entries that the earlier one needs.
     pub(crate) fn on_stop(&self, process: &impl StoreNode) {
         let result = if self.survey_failure.get().is_some() {
             StateDigest::remove(&self.data_dir) // the right program will compute another state
         } else if let Some(digest) = self.digest_of(process)
-            && digest.end() > self.saved_slot
+            && digest.end() > Slot(0)
+            && digest.end() >= self.saved_slot
         {
             digest.save(&self.data_dir)
         } else {

@@ -203,6 +203,32 @@ async fn the_digest_of_an_earlier_stop_applies_until_a_snapshot_covers_it() {
 }
 
 #[tokio::test]
+async fn a_run_that_only_compacts_the_log_keeps_the_past_protected() {
+    const DEPOSIT_COUNT: u64 = 69;
+    const PADDING_BYTES: usize = 125_000;
+
+    // Write slightly more than the 8 MiB after which a node takes a snapshot, but don't compact the log yet.
+    let (_dir, configs) = stopped_cluster(1, Protocol::Multi).await;
+    let node = start::<Original>(&configs[0]).await;
+    for _ in 0..DEPOSIT_COUNT {
+        node.apply((100, "x".repeat(PADDING_BYTES))).await.unwrap();
+    }
+    node.shutdown().await.unwrap();
+
+    let log_size = || fs::metadata(configs[0].data().join("wal")).unwrap().len();
+    let full_size = log_size();
+    let node = start::<Original>(&configs[0].clone().checkpoint_threshold(1_000)).await;
+    wait_until(async || log_size() < full_size / 2).await;
+    node.shutdown().await.unwrap();
+
+    // The edit is harmless only if the snapshot covers every deposit.
+    match with_timeout(Replicated::<Edited>::start(configs[0].clone().start(Start::Member))).await {
+        Ok(node) => assert_eq!(node.read(|account| account.0).await, Ok(99 * (DEPOSIT_COUNT + 1))),
+        Err(error) => assert!(error.to_string().contains("earlier commands"), "{error}"),
+    }
+}
+
+#[tokio::test]
 async fn the_digest_of_another_log_is_ignored() {
     let (dir, configs) = stopped_cluster(1, Protocol::Multi).await;
     let digest = fs::read(digest_file(&configs[0])).unwrap();
