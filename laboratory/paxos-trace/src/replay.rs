@@ -302,7 +302,8 @@ impl<'a, P: Scriptable<Message: DeserializeOwned>> Cursor<'a, P> {
 
         format!(
             "{to} receives `{message}` from {from}, but {from} has not sent this message yet{note}\n\
-             help: pass the recordings of all nodes together. They must come from this version of the program"
+             help: pass the recordings of all nodes together. They must come from this version of the program\n\
+             note: if {from} has run without recording, for example after it lost its data, this run can't be replayed"
         )
     }
 
