@@ -110,6 +110,9 @@ impl Archive {
             point.missing.is_some() || seeds.clone().all(|seed| point.runs.iter().any(|run| run.seed == seed))
         };
         if results.backend.is_real() && saved_points.iter().flatten().all(is_complete) {
+            for point in &mut results.points {
+                point.saved_seeds.clear();
+            }
             return;
         }
 

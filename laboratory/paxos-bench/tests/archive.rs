@@ -56,6 +56,28 @@ fn saved_results(archive: &Archive) -> Vec<Experiment> {
 }
 
 #[test]
+fn repeated_measurement_of_real_nodes_runs_only_the_requested_seeds() {
+    let (_directory, archive) = empty_archive();
+    let (_other_directory, other_archive) = empty_archive();
+
+    // Simulated runs stand in for those on real nodes, which would depend on the machine.
+    let mut earlier = run_command(&other_archive, "multi", "length=1s", 0..3).experiment;
+    earlier.results.backend = Backend::Threads;
+    archive.save(&earlier).unwrap();
+
+    let mut repeated = earlier.results.clone();
+    repeated.seeds = 1;
+    for point in &mut repeated.points {
+        point.runs.clear();
+    }
+    archive.resume(earlier.scenario, &mut repeated, &(0..1));
+    repeated.backend = Backend::Simulator;
+    repeated.measure(0..1, &AtomicBool::new(false), &|| {});
+
+    assert_eq!(repeated.points[0].runs.len(), 1);
+}
+
+#[test]
 fn command_adds_its_runs_to_earlier_ones() {
     let (_directory, archive) = empty_archive();
     assert_eq!(run_command(&archive, "multi", "length=20ms", 0..2).new_runs, 2);
