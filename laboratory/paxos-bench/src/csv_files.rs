@@ -1,7 +1,7 @@
 //! Exports a comparison's measurements as CSV files, from which readers can draw their own figures. A field is empty if
 //! nothing was measured or if the run is *void*, that is, if it failed a correctness check. A latency is also empty if
 //! some operations in its runs never got a response. The exceptions are `chosen_*` and `from_sending_*` in `runs.csv`,
-//! which cover only the operations that were chosen or answered.
+//! which cover only the operations that were chosen or answered, and are empty if none was answered in time.
 //!
 //! | file | one line per | specific columns |
 //! |---|---|---|
@@ -127,8 +127,9 @@ fn run_lines(point: &Measured) -> Vec<String> {
         }
 
         let latency = run.known_latency(None);
-        let histograms =
-            [("", latency), ("chosen_", Some(&run.until_chosen)), ("from_sending_", Some(&run.from_sending))];
+        let until_chosen = (!run.is_silent()).then_some(&run.until_chosen);
+        let from_sending = (!run.is_silent()).then_some(&run.from_sending);
+        let histograms = [("", latency), ("chosen_", until_chosen), ("from_sending_", from_sending)];
         for (prefix, times) in histograms {
             for (name, fraction) in [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("p99.9", 0.999), ("max", 1.0)] {
                 add_line(&format!("{prefix}{name}"), times.and_then(|times| quantile_ms(times, fraction)), "ms");

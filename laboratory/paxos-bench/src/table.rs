@@ -11,11 +11,16 @@ impl Measured {
     /// is measured from the moment a request was sent. That latency isn't recorded by region, so its mean is `None` if
     /// the clients are in several regions.
     pub fn named(&self, name: &str, from_sending: bool) -> Option<Estimate> {
+        // The latencies of a silent run only show when the faults were repaired, wherever they are measured from.
+        let is_silent = self.runs.iter().any(Run::is_silent);
+
         match name.strip_prefix('p').and_then(|percent| percent.parse().ok()) {
-            Some(percent) if from_sending => self.estimate(&percentile_of(percent, |run| &run.from_sending)),
+            Some(percent) if from_sending && !is_silent => {
+                self.estimate(&percentile_of(percent, |run| &run.from_sending))
+            }
             None if from_sending && name == "mean" => {
                 let has_samples = self.runs.iter().any(|run| !run.from_sending.is_empty());
-                let is_known = has_samples && self.cell.setting.clients.len() == 1;
+                let is_known = has_samples && !is_silent && self.cell.setting.clients.len() == 1;
                 self.estimate(&mean_of(|run| &run.from_sending)).filter(|_| is_known)
             }
             _ => self.estimate(&*statistic(name)),

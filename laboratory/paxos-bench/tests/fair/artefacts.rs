@@ -37,6 +37,8 @@ fn cluster_halted_by_a_partition_has_no_latency() {
     assert_eq!(first_point_statistic(&experiment, "answered"), 0.0);
     for name in ["p50", "p99", "mean", "messages"] {
         assert!(first_point_statistic(&experiment, name).is_nan(), "{name}");
+        let from_sending = experiment.results.points[0].named(name, true);
+        assert!(from_sending.is_none_or(|estimate| estimate.value.is_nan()), "{name} from sending");
     }
     assert!(experiment.warnings().concat().contains("so the latency is unknown"), "{:?}", experiment.warnings());
 }
