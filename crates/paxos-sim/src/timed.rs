@@ -134,8 +134,9 @@ pub trait System {
     }
 
     /// Whether a node keeps handling events while a slow disk syncs, as a real node does (see
-    /// [`SyncPolicy`](paxos_process::SyncPolicy)). If so, a leader also [transfers leadership](Load::transfer_request) when
-    /// its disk falls behind. By default this is enabled only in runs with [targeted faults](Self::targeted_faults).
+    /// [`SyncPolicy`](paxos_process::SyncPolicy)). If so, a leader also [transfers leadership](Load::transfer_request)
+    /// when its disk falls behind. By default this is enabled only in runs with [targeted
+    /// faults](Self::targeted_faults).
     fn works_during_syncs(&self) -> bool {
         !self.targeted_faults().is_empty()
     }

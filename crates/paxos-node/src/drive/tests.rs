@@ -455,7 +455,8 @@ fn outputs_reach_their_callers_without_waiting_for_the_disk() {
     assert_eq!((run.result, run.responses), (Err("input/output error"), vec![Some(5)]));
 }
 
-/// An observer that stops the loop by dropping the only mailbox sender, either when timer 1 fires or after the first sync.
+/// An observer that stops the loop by dropping the only mailbox sender, either when timer 1 fires or after the first
+/// sync.
 struct StopOnTimeoutOrSync {
     mailbox_sender: Option<MailboxSender<ScriptedProcess, Matching<ScriptedProcess>>>,
 }

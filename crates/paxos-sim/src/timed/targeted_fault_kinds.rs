@@ -5,8 +5,8 @@
 //! random runs don't produce that order. Targeted faults therefore take the state of the run into account, namely which
 //! node leads and how often the voters have changed. Everything else about them is random.
 
-/// A kind of targeted fault, which deliberately creates a rare situation. [`System::targeted_faults`](super::System::targeted_faults) selects
-/// the kinds to inject.
+/// A kind of targeted fault, which deliberately creates a rare situation.
+/// [`System::targeted_faults`](super::System::targeted_faults) selects the kinds to inject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum TargetedFault {

@@ -1,8 +1,8 @@
 //! A simulated cluster that replicates a log. Every node that believes it is the leader receives commands and reads.
 //! From time to time, a random node takes a snapshot, campaigns or becomes the target of a leadership transfer.
 //!
-//! Some runs inject *targeted faults* ([`Mix::targeted_faults`]), which strike at rare moments. In those runs, the workload also
-//! times its requests to expose stale reads.
+//! Some runs inject *targeted faults* ([`Mix::targeted_faults`]), which strike at rare moments. In those runs, the
+//! workload also times its requests to expose stale reads.
 
 use std::{collections::BTreeMap, hash::Hash, sync::Arc, time::Duration};
 
