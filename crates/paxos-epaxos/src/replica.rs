@@ -185,7 +185,7 @@ impl<C: Command> Replica<C> {
     /// command that conflicts with it.
     fn mark_seen(&mut self, id: CommandId, command: &C) {
         let access = command.access();
-        self.keys.record_access(id, &access, |numbers| &mut numbers.seen);
+        self.keys.record_access(id, &access, |counters| &mut counters.seen);
         self.keys.highest_seen.add(id);
         self.instances.index(id, access);
     }

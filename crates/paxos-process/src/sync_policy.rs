@@ -82,13 +82,13 @@ mod tests {
 
     #[test]
     fn a_process_waits_only_for_a_fast_disk_and_only_briefly() {
-        let mut syncs = SyncPolicy::default();
+        let mut policy = SyncPolicy::default();
         // Records `count` syncs, and returns the urgent timeout, the non-urgent timeout and whether the disk pauses.
         let mut after_syncs = |count, duration| {
             for _ in 0..count {
-                syncs.synced(duration);
+                policy.synced(duration);
             }
-            (syncs.timeout(true), syncs.timeout(false), !syncs.pause().is_zero())
+            (policy.timeout(true), policy.timeout(false), !policy.pause().is_zero())
         };
         let fast = (Some(20 * MS), Some(FAST_SYNC_THRESHOLD), false);
         let slow = (Some(Duration::ZERO), Some(Duration::ZERO), true);

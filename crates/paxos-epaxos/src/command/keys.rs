@@ -164,7 +164,7 @@ impl<C: Command> Keys<C> {
     /// Runs a command against the state and records it as executed.
     pub(crate) fn execute(&mut self, id: CommandId, command: &C) -> C::Answer {
         let access = command.access();
-        self.record_access(id, &access, |numbers| &mut numbers.executed);
+        self.record_access(id, &access, |counters| &mut counters.executed);
 
         let Access::Writes(key) = access else { return command.read(self) };
         self.update_cell(&key, |cell| {

@@ -25,7 +25,7 @@ impl<C: Command> Replica<C> {
 
         // A duplicate request must get the same reply.
         let reply_deps = self.instances.entry(id).replied_deps.clone().unwrap_or_else(|| {
-            let mut merged_deps = self.keys.conflicts(&command.access(), |numbers| &numbers.seen);
+            let mut merged_deps = self.keys.conflicts(&command.access(), |counters| &counters.seen);
             merged_deps.merge(&deps);
             let record = Record::Seen { id, command, first: deps, answered: Some(merged_deps.clone()) };
             self.persist_and_apply(record, out);
@@ -130,7 +130,7 @@ impl<C: Command> Replica<C> {
         let access = command.access();
 
         // An executed command can't depend on `id`, or it would have waited for `id` to execute.
-        let executed = self.keys.conflicts(&access, |numbers| &numbers.executed);
+        let executed = self.keys.conflicts(&access, |counters| &counters.executed);
         let mut is_refuted = executed.iter().any(|other| !initial_deps.covers(other));
 
         let mut doubts = Vec::new();

@@ -48,9 +48,9 @@ impl<C: Command> Replica<C> {
             Message::PreAcceptOk { deps, .. } => self.missing_past_in_deps(deps),
             Message::Page(page) => {
                 let key_counters = page.keys.iter().map(|(_, cell)| &cell.counters);
-                let all_numbers = key_counters.chain(page.end.iter().map(|(_, global_counters)| global_counters));
-                all_numbers
-                    .flat_map(|numbers| numbers.seen.reads_and_writes())
+                let all_counters = key_counters.chain(page.end.iter().map(|(_, global_counters)| global_counters));
+                all_counters
+                    .flat_map(|counters| counters.seen.reads_and_writes())
                     .find_map(|deps| self.missing_past_in_deps(deps))
             }
             // These messages carry at most bare command numbers.

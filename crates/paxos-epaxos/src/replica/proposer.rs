@@ -119,7 +119,7 @@ impl<C: Command> Replica<C> {
     /// Assigns a command its ID and its initial dependencies (lines 8–10).
     pub(crate) fn start_command(&mut self, command: C, out: &mut Effects<C>) {
         let id = self.instances.highest_known.next_id(self.id);
-        let deps = self.keys.conflicts(&command.access(), |numbers| &numbers.seen);
+        let deps = self.keys.conflicts(&command.access(), |counters| &counters.seen);
         self.local_commands.in_flight.insert(id, command.clone());
         let record = Record::Seen { id, command: command.clone(), first: deps.clone(), answered: Some(deps.clone()) };
         self.persist_and_apply(record, out);

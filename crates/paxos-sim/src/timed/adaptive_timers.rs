@@ -28,12 +28,12 @@ impl<S: System + ?Sized> Engine<'_, S> {
         let now = Duration::from_nanos(self.now);
         let is_quorum = |nodes| process.is_quorum(nodes);
         // Each rule applies only to some timers. Use the longest of the resulting ranges.
-        let silence_range =
+        let gap_range =
             process.awaited(timer).map(|awaited| node.message_gaps.start_timer(awaited, now, configured_range.clone()));
         let adaptive_range = process
             .wait(timer)
             .map(|wait| node.adaptive_timeouts.start_timer(id, wait, &is_quorum, configured_range.clone()));
-        silence_range.into_iter().chain(adaptive_range).fold(configured_range, AdaptiveTimeouts::longer)
+        gap_range.into_iter().chain(adaptive_range).fold(configured_range, AdaptiveTimeouts::longer)
     }
 
     /// Updates a node's measurements of its peers' delays. Pings aren't simulated as messages. Instead, the node is
