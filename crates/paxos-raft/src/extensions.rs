@@ -17,7 +17,8 @@ use paxos_process::{NodeId, Value};
 use crate::{Effects, Replica};
 
 impl<V: Value> Replica<V> {
-    /// Whether this node may handle a message from `node`. A membership or an unconfirmed identity can prevent this.
+    /// Whether this node may handle a message from `node`. It may not if its members are fixed and `node` isn't one of
+    /// them, or if `node` has yet to confirm this node's identity.
     #[inline(always)]
     pub(crate) fn may_receive_from(&self, node: NodeId) -> bool {
         self.listens_to(node) && self.identity_check.trusts(node)

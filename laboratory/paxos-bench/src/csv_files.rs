@@ -1,7 +1,8 @@
 //! Exports a comparison's measurements as CSV files, from which readers can draw their own figures. A field is empty if
 //! nothing was measured or if the run is *void*, that is, if it failed a correctness check. A latency is also empty if
 //! some operations in its runs never got a response. The exceptions are `chosen_*` and `from_sending_*` in `runs.csv`,
-//! which cover only the operations that were chosen or answered, and are empty if none was answered in time.
+//! which cover only the operations that were chosen or answered, and are empty if the run had no responses during its
+//! measurement.
 //!
 //! | file | one line per | specific columns |
 //! |---|---|---|

@@ -37,7 +37,8 @@ impl<V: Value> Replica<V> {
         self.identity_check.try_campaign(&self.as_local_replica())
     }
 
-    /// Handles a message that `may_receive_from` has vetoed. Only a `Hello` takes effect immediately.
+    /// Handles a message that `may_receive_from` has vetoed. A `Hello` takes effect immediately. Any other message is
+    /// kept if its sender has yet to confirm this node's identity, and dropped otherwise.
     #[cold]
     pub(crate) fn defer_message(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
         if let Message::Hello(hello) = &message {

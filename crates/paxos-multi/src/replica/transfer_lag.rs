@@ -13,8 +13,8 @@ pub(crate) enum LagCheck {
     /// The replica decides. It has no clock and the target's latest report may be stale, so it tolerates a fixed number
     /// of missing slots.
     ByReplica,
-    /// The driver (the code that runs the replica) decides, which [`measured`](paxos_messages::Tuning::measured)
-    /// declares. The replica's own limit would always rule out a distant node in a busy cluster.
+    /// With [`measured`](paxos_messages::Tuning::measured), the driver (the code that runs the replica) decides. The
+    /// replica's own limit would always rule out a distant node in a busy cluster.
     ByDriver,
 }
 
