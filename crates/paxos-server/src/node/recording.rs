@@ -62,8 +62,8 @@ impl<O> RecordingObserver<O> {
         if !History::read(file)?.leads_to(data_id.as_deref(), record_count) {
             let message = format!(
                 "cannot continue the recording in {}, because it doesn't lead up to the data that {node} has now\n\
-                 help: choose another path for --record. Only a recording that goes back to the first start of a node \
-                 can be replayed",
+                 help: leave out --record. A new file couldn't be replayed either, because a recording must go back to \
+                 the node's first start",
                 file.display()
             );
             error!(target: "paxos::node", %node, "{message}");
