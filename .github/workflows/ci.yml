@@ -23,6 +23,8 @@ jobs:
       - uses: actions/checkout@v5
         with: { fetch-depth: 0 } # for the last release's examples
       - run: git config --global --add safe.directory '*'
+      - uses: actions/setup-node@v5
+        with: { node-version-file: laboratory/paxos-play/package.json }
       # It keeps the downloaded packages and their builds. The project's own crates are built again in each run.
       - uses: Swatinem/rust-cache@v2
         with: { cache-on-failure: true }

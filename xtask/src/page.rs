@@ -2,7 +2,7 @@
 //! checks also cover the essay "Invent Paxos", and the book when it is served from a subdirectory of a site.
 //!
 //! The page is plain JavaScript and has no build step. This command installs TypeScript, ESLint and Prettier into
-//! `target/tools`. Node and Chromium must be on the `PATH`.
+//! `target/tools`. Node.js 26 and Chromium must be on the `PATH`.
 
 use std::path::Path;
 use std::process::Command;
@@ -12,9 +12,9 @@ use anyhow::{Context as _, Result, ensure};
 use crate::{book, ci::cargo, combine_results, execute, with_help};
 
 pub(crate) fn run(root: &Path) -> Result<()> {
-    for (program, package) in [("node", "nodejs"), ("npm", "npm"), ("chromium", "chromium")] {
+    for (program, help) in [("node", NODE_HELP), ("npm", NODE_HELP), ("chromium", CHROMIUM_HELP)] {
         let is_installed = Command::new(program).arg("--version").output().is_ok_and(|output| output.status.success());
-        ensure!(is_installed, "cannot run {program}\nhelp: install it, for example with `apt-get install {package}`");
+        ensure!(is_installed, "cannot run {program}\nhelp: {help}");
     }
 
     let tools_dir = root.join("target/tools/page");
@@ -70,6 +70,9 @@ fn test_in_browser(root: &Path, play_dir: &Path, bundled_page: Option<&Path>) ->
     execute(&mut node).context("the browser tests failed (see their output above)")
 }
 
+const NODE_HELP: &str = "install Node.js 26 or later from https://nodejs.org";
+const CHROMIUM_HELP: &str = "install it, for example with `apt-get install chromium`";
+
 /// The tests that don't need the book.
 const TEST_FILES: [&str; 7] = ["page", "state", "controls", "narration", "goals", "essay", "essay-verdicts"];
 
@@ -79,6 +82,6 @@ const SCRIPT_DIRS: [&str; 4] =
 
 const PRETTIER_CONFIG: &str = "laboratory/paxos-play/.prettierrc.json";
 
-const TYPESCRIPT_PACKAGE: &str = "typescript@5.9.3";
-const ESLINT_PACKAGE: &str = "eslint@9.39.1";
-const PRETTIER_PACKAGE: &str = "prettier@3.6.2";
+const TYPESCRIPT_PACKAGE: &str = "typescript@7.1.2";
+const ESLINT_PACKAGE: &str = "eslint@10.17.0";
+const PRETTIER_PACKAGE: &str = "prettier@3.10.3";

@@ -112,7 +112,7 @@ function controlFrames() {
 
   const settle = async () => {
     const deadline = Date.now() + 60_000;
-    for (let before = -1; pendingRequests > 0 || before < totalRequests; ) {
+    for (let before = -1; pendingRequests > 0 || before < totalRequests;) {
       if (Date.now() > deadline) throw new Error("the program hasn't answered the page's requests within a minute");
 
       before = pendingRequests > 0 ? -1 : totalRequests;

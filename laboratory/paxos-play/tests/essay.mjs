@@ -90,7 +90,7 @@ function problems(mayScroll) {
  */
 function walk(look, limit) {
   const seen = [];
-  for (let last = ""; last !== document.body.innerHTML && seen.length < limit; ) {
+  for (let last = ""; last !== document.body.innerHTML && seen.length < limit;) {
     last = document.body.innerHTML;
     seen.push({
       text: document.getElementById("text")?.textContent,
@@ -118,7 +118,7 @@ for (const [file, sizes] of Object.entries({ "invent.html": WINDOWS, "invent.zh.
       read(file, { width, height, dark: width < 400, still: true }, async (page) => {
         const look = `() => (${problems})(${height < 700})`;
         const seen = [];
-        for (let isAtEnd = false; !isAtEnd && seen.length < 300; ) {
+        for (let isAtEnd = false; !isAtEnd && seen.length < 300;) {
           if (process.env.SCREENSHOTS) {
             const { data } = await page.send("Page.captureScreenshot");
             writeFileSync(

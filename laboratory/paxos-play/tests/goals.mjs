@@ -284,7 +284,7 @@ function advisedMove(task, run) {
  * @param {Step[]} start
  */
 async function followAdvice(task, start) {
-  for (let run = start; verdictOf(task, run) === "open"; ) {
+  for (let run = start; verdictOf(task, run) === "open";) {
     assert.ok(run.length < start.length + MAX_ADVISED_STEPS, scriptOf(task, run));
 
     const move = advisedMove(task, run);
