@@ -17,7 +17,7 @@ jobs:
   linux:
     runs-on: ubuntu-latest
     # `.ci/run` installs packages of Debian. Its tests create namespaces, and leave orphans for the first process.
-    container: { image: "rust:1.95-bookworm", options: --privileged --init }
+    container: { image: "rust:1.100-bookworm", options: --privileged --init }
     timeout-minutes: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && 240 || 90 }}
     steps:
       - uses: actions/checkout@v5
@@ -42,7 +42,7 @@ jobs:
     timeout-minutes: 45
     steps:
       - uses: actions/checkout@v5
-      - run: rustup default 1.95
+      - run: rustup default 1.100
       - uses: Swatinem/rust-cache@v2
       - run: cargo paxos demo
       - run: cargo test

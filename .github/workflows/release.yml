@@ -11,7 +11,7 @@ jobs:
       matrix:
         include:
           # The program needs at least the glibc with which it was built, so it takes that of Debian 12.
-          - { system: ubuntu-latest, image: "rust:1.95-bookworm" }
+          - { system: ubuntu-latest, image: "rust:1.100-bookworm" }
           - { system: macos-latest }
           - { system: windows-latest }
     runs-on: ${{ matrix.system }}
@@ -19,7 +19,7 @@ jobs:
     timeout-minutes: 120
     steps:
       - uses: actions/checkout@v5
-      - run: rustup default 1.95
+      - run: rustup default 1.100
       - run: cargo xtask archive --tag "$GITHUB_REF_NAME"
         shell: bash
       - uses: actions/upload-artifact@v4

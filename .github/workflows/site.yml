@@ -16,7 +16,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/configure-pages@v5
         id: site
-      - run: rustup default 1.95
+      - run: rustup default 1.100
       - run: cargo xtask book
         env:
           PAXOS_TOOLS: required

@@ -57,6 +57,6 @@ fn install_from_conda_forge(targets: &[&str], install_dir: &Path) -> Result<()> 
     execute(micromamba.arg("--prefix").arg(install_dir).arg(format!("rust={CONDA_RUST_VERSION}")).args(libraries))
 }
 
-/// The Rust version to install from conda-forge, which must be at least the workspace's `rust-version`. It is pinned
-/// because a newer compiler may add warnings.
+/// The Rust version to install from conda-forge. It is pinned because a newer compiler may add warnings. It is older
+/// than the workspace's `rust-version`, so callers pass `--ignore-rust-version` to cargo.
 const CONDA_RUST_VERSION: &str = "1.96.0";

@@ -14,7 +14,7 @@ pub(crate) fn run(root: &Path) -> Result<()> {
     for selection in package_selections(root)? {
         let mut cargo_check = cargo();
         cargo_check
-            .args(["check", "--locked", "--keep-going", "--target-dir", "target/systems"])
+            .args(["check", "--locked", "--ignore-rust-version", "--keep-going", "--target-dir", "target/systems"])
             .args(selection.split(' '));
         for target in TARGETS {
             cargo_check.args(["--target", target]);

@@ -15,6 +15,7 @@ pub(crate) fn find_or_install_compiler(root: &Path) -> Result<PathBuf> {
 pub(crate) fn build(root: &Path, rustc: &Path) -> Result<PathBuf> {
     let mut build = cargo();
     build.args(["rustc", "--package", "paxos-page", "--profile", "page", "--target", TARGET]).env("RUSTC", rustc);
+    build.arg("--ignore-rust-version");
     // The page doesn't use random numbers, so getrandom needs no backend.
     build.args(["--target-dir", "target/wasm"]).env("RUSTFLAGS", "--cfg getrandom_backend=\"unsupported\"");
     // Without this option, the linker pads the function index in every call to five bytes.

@@ -15,7 +15,7 @@ mod thrifty;
 use alloc::{collections::BTreeMap, vec, vec::Vec};
 
 use paxos_messages::{
-    Ballot, Slot, Tunable as _, Tuning,
+    Ballot, Slot, Tuning,
     multi::{Entry, Message, Output, Request, Timer},
 };
 use paxos_process::{NodeId, NodeSet};

@@ -139,7 +139,6 @@ fn command_not_included() -> anyhow::Result<ExitCode> {
 }
 
 /// Parses this process's command line and runs the command. `--help` explains the exit codes.
-#[must_use]
 pub fn run(laboratory: &Laboratory) -> ExitCode {
     ending::respect_nohup(); // must run before any thread starts
 

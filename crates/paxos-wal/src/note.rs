@@ -49,10 +49,9 @@ impl LengthNote {
         file.seek(SeekFrom::Start(offset))?;
         file.take(2 * NOTE_BYTES as u64).read_to_end(&mut bytes)?;
 
-        let valid_copies = bytes
-            .chunks_exact(NOTE_BYTES)
-            .zip(0..)
-            .filter_map(|(line, index)| Some(NoteCopy { next_sequence: parse(line)?, index }));
+        let (lines, _) = bytes.as_chunks::<NOTE_BYTES>();
+        let valid_copies =
+            lines.iter().zip(0..).filter_map(|(line, index)| Some(NoteCopy { next_sequence: parse(line)?, index }));
         Ok(Self { offset, latest: valid_copies.max() })
     }
 

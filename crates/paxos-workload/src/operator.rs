@@ -107,7 +107,8 @@ impl Operator {
         } else {
             // Pick a new goal, which may add a node, remove a voter and change the quorum rule.
             let joining_node = Some(random_node(usable_nodes, rng)).filter(|node| !voters.contains(*node));
-            let leaving_node = Some(random_node(voters, rng)).filter(|_| rng.random_bool(0.6));
+            let voter = random_node(voters, rng);
+            let leaving_node = rng.random_bool(0.6).then_some(voter);
             let rules = if uses_all_rules { &QUORUM_RULES[..] } else { &QUORUM_RULES[..BASIC_RULE_COUNT] };
             let rule = rules[rng.random_range(0..rules.len())].parse().expect("a rule");
             let joining_node_and_address = joining_node.map(|node| (node, node.to_string()));

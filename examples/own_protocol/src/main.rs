@@ -119,8 +119,8 @@ impl PrimaryBackup {
 
     /// Delivers the commands below slot `chosen` that the application hasn't received yet.
     fn deliver(&mut self, chosen: usize, out: &mut EffectsOf<Self>) {
-        for slot in self.delivered..chosen {
-            out.emit(Output::Chosen { slot: Slot(slot as u64), value: Entry::Command(self.log[slot].clone()) });
+        for (slot, command) in self.log[..chosen].iter().enumerate().skip(self.delivered) {
+            out.emit(Output::Chosen { slot: Slot(slot as u64), value: Entry::Command(command.clone()) });
         }
         self.delivered = self.delivered.max(chosen);
     }

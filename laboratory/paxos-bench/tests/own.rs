@@ -73,7 +73,8 @@ fn user_program_accepts_a_schedule_and_prints_json() {
     let options = "own --protocols multi --runs 1 --set rate=50 --set length=4s --json --schedule".split(' ');
     let arguments = options.chain(schedule_file.path().to_str()).map(Into::into).collect();
     let mut stdout = Vec::new();
-    compare_as_asked(&[contender("raft-2014").unwrap()], "own", arguments, &mut stdout);
+    let exit_code = compare_as_asked(&[contender("raft-2014").unwrap()], "own", arguments, &mut stdout);
+    assert_eq!(exit_code, std::process::ExitCode::SUCCESS);
 
     let json: serde_json::Value = serde_json::from_slice(&stdout).unwrap();
     let user_protocol = &json["points"][1];

@@ -277,7 +277,8 @@ fn read_batch(file: &mut impl io::Read, remaining_bytes: u64) -> io::Result<Batc
         return Ok(if remaining_bytes == length { BatchRead::Torn } else { BatchRead::Damaged });
     }
 
-    let new_states = state_bytes.chunks_exact(STATE_BYTES).map(|bytes| {
+    let (encoded_states, _) = state_bytes.as_chunks::<STATE_BYTES>();
+    let new_states = encoded_states.iter().map(|bytes| {
         let fingerprint = u64::from_le_bytes(bytes[..8].try_into().expect("eight bytes"));
         let parent = u32::from_le_bytes(bytes[8..12].try_into().expect("four bytes")) as usize;
         let choice_index = u16::from_le_bytes(bytes[12..].try_into().expect("two bytes"));

@@ -26,7 +26,6 @@ use crate::{
 /// # Panics
 ///
 /// Panics if there is no lab called `name`.
-#[must_use]
 pub fn run(name: &str, rules: Rules) -> ExitCode {
     let lab = LABS.iter().find(|lab| lab.name == name).expect("the lab exists");
     let rules: &'static Rules = Box::leak(Box::new(rules));
@@ -42,7 +41,6 @@ pub fn run(name: &str, rules: Rules) -> ExitCode {
 
 /// Like [`run`], but for the replicated log labs (7 to 12).
 #[cfg(feature = "log")]
-#[must_use]
 pub fn run_log(name: &'static str, rules: paxos_lab_log::Rules) -> ExitCode {
     #[cfg(feature = "page")]
     if first_argument_is("--page") {
@@ -54,7 +52,6 @@ pub fn run_log(name: &'static str, rules: paxos_lab_log::Rules) -> ExitCode {
 }
 
 /// Grades a student's tests for lab 6, and prints the verdict as [`run`] does.
-#[must_use]
 pub fn run_tests(tests: &'static [&'static str]) -> ExitCode {
     print_verdict(move || judge_tests(tests))
 }

@@ -20,7 +20,6 @@ use crate::{Design, Failed, Judge, Stage, watchdog::Watchdog};
 /// - Given `--report SEED STAGE short`, it grades one stage for `paxos lab`. With `whole` instead of `short`, it
 ///   doesn't shrink the failing run. The first line of standard input is a secret that marks the verdict, so that the
 ///   node can't forge one.
-#[must_use]
 pub fn main(design: Design) -> ExitCode {
     let arguments: Vec<String> = env::args().skip(1).collect();
     let result = match &arguments[..] {

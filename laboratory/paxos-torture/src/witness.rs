@@ -89,7 +89,7 @@ async fn probe_for_stale_reads(config_receiver: watch::Receiver<Config>, reads: 
     let client = Client::new(config_receiver.borrow().clone());
     let mut connections: BTreeMap<NodeId, watch::Receiver<Option<NodeConnection>>> = BTreeMap::new();
 
-    for round in 0_u64.. {
+    for round in 0..u64::MAX {
         sleep(WRITE_INTERVAL).await;
         let key = Bytes::from(format!("witness-{}", round / WRITES_PER_KEY));
         let Ok(written_len) = client.append(key.clone(), ".").await else { continue };

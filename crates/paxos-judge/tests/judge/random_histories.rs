@@ -36,7 +36,10 @@ impl HistoryConfig<'_> {
                 [] => format!("{client}."),
                 values => values[rng.below(values.len() as u64) as usize].to_owned(),
             };
-            let pick_value_or_absent = |rng: &mut Rng| Some(pick_value(rng)).filter(|_| rng.below(5) != 0);
+            let pick_value_or_absent = |rng: &mut Rng| {
+                let value = pick_value(rng);
+                (rng.below(5) != 0).then_some(value)
+            };
 
             // The response is based on this value, which may be deliberately wrong.
             let reported_value =

@@ -20,7 +20,7 @@ pub(super) fn parse_rows(text: &str) -> Result<Vec<Row>, String> {
         let line_count = lines.iter().filter(|(_, line)| contains_separator(line, (*separator).into())).count();
         2 * line_count >= lines.len()
     };
-    let separator = [b';', b'|', b'\t', b','].into_iter().find(is_common).unwrap_or(b' ');
+    let separator = b";|\t,".iter().copied().find(is_common).unwrap_or(b' ');
 
     let parse_row = |(line_number, line): &(usize, String)| {
         let fields = split_fields(line, separator).map_err(|error| format!("line {line_number}: {error}"))?;

@@ -155,7 +155,7 @@ impl Header {
             }
         };
 
-        let separator = [b';', b'|', b'\t', b','].into_iter().find(|candidate| line.as_bytes().contains(candidate));
+        let separator = b";|\t,".iter().copied().find(|candidate| line.as_bytes().contains(candidate));
         let names = split_fields(line, separator.unwrap_or(b' ')).ok()?;
 
         let bracketed_unit = |name: &str| name.split(['(', ')', '[', ']']).nth(1).unwrap_or_default().trim().to_owned();

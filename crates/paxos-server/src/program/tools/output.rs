@@ -117,7 +117,6 @@ impl Display for Reported {
 impl Error for Reported {}
 
 /// Converts a command's result to an exit code, printing the error unless it has already been reported.
-#[must_use]
 pub fn exit_code(result: anyhow::Result<ExitCode>) -> ExitCode {
     result.unwrap_or_else(|error| match error.downcast() {
         Ok(Reported(code)) => code,

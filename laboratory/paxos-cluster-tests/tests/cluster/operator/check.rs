@@ -70,7 +70,7 @@ impl Site {
     fn assert_tolerates_failures(&mut self, report: &Value) {
         let mut killed_ids = Vec::new();
         // Half of the time, the leader is killed first.
-        let mut first_victim = Some(parse_id(&report["leader"])).filter(|_| self.random.one_in(2));
+        let mut first_victim = self.random.one_in(2).then_some(parse_id(&report["leader"]));
         for _ in 0..report["tolerates"].as_u64().unwrap() {
             // Killing a node that can't vote would prove nothing.
             let candidates = &parse_ids(&report["can_vote"]) & &self.running_voters();
