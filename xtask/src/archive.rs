@@ -90,7 +90,7 @@ fn write_archive(root: &Path, name: &str) -> Result<PathBuf> {
     fs::create_dir_all(&output_dir)?;
 
     // `sha256sum --check` reads this format.
-    let checksum_line = format!("{:x}  {file_name}\n", Sha256::digest(&bytes));
+    let checksum_line = format!("{}  {file_name}\n", hex::encode(Sha256::digest(&bytes)));
     fs::write(output_dir.join(format!("{file_name}.sha256")), checksum_line)?;
     fs::write(output_dir.join(&file_name), bytes)?;
     Ok(output_dir.join(file_name))

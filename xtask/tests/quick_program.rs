@@ -126,7 +126,7 @@ fn paxos_compare_rebuilds_only_the_packages_that_it_optimises() {
     let optimised_config = ["--config", "laboratory/paxos-compare/optimised.toml"];
     build("cfg-if", &[]);
     assert_eq!(build("cfg-if", &optimised_config)["fresh"], true);
-    for package in ["paxos-process", "subtle"] {
+    for package in ["paxos-process", "bytes"] {
         assert_eq!(build(package, &optimised_config)["profile"]["opt_level"], "2", "{package}");
     }
 }
@@ -210,8 +210,8 @@ fn cargo_test_needs_no_c_compiler() {
 }
 
 /// `cargo test --workspace` must not rebuild the roles, the Multi-Paxos replica or the simulator. The listed crates are
-/// rebuilt because the full `paxos` binary needs more of their features. `paxos-proof` needs proc-macro2 with line
-/// numbers, and cargo keeps that build separate from the one that the macros use.
+/// rebuilt because the full `paxos` binary needs more of their features. `paxos-proof` needs more features of
+/// proc-macro2 and syn, and cargo keeps those builds separate from the ones that the macros use.
 #[test]
 fn workspace_tests_reuse_the_build_of_plain_cargo_test() {
     let default_tree = cargo_test_tree("{p} {f}");
@@ -221,14 +221,16 @@ fn workspace_tests_reuse_the_build_of_plain_cargo_test() {
                   help: if zerocopy is new, run `cargo update half --precise 2.6.0`, because half 2.7 \
                   enables an extra feature in zerocopy";
     let expected_rebuilds =
-        ["paxos-basic", "paxos-cas", "paxos-fast", "paxos-kv", "paxos-small", "proc-macro2", "rustix"];
+        ["paxos-basic", "paxos-cas", "paxos-fast", "paxos-kv", "paxos-small", "proc-macro2", "rustix", "syn"];
     assert_eq!(rebuilt_packages(&default_tree, &workspace_tree), expected_rebuilds, "{help}");
 
-    let macro_build = default_tree.iter().find(|line| line.starts_with("proc-macro2 "));
-    assert!(
-        macro_build.is_some_and(|line| workspace_tree.contains(line)),
-        "the macros must keep their build of proc-macro2"
-    );
+    for name in ["proc-macro2", "syn"] {
+        let macro_build = default_tree.iter().find(|line| line.starts_with(&format!("{name} ")));
+        assert!(
+            macro_build.is_some_and(|line| workspace_tree.contains(line)),
+            "the macros must keep their build of {name}"
+        );
+    }
 }
 
 /// Returns the packages that appear in both trees but with different features. Cargo rebuilds such a package and

@@ -3,7 +3,7 @@
 //!
 //! All sizes are in pixels. A `class` is a list of CSS classes from `figure.css`, and `*x*` in a label is bold.
 
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use paxos_plot::text::{self, BOLD_FACTOR};
 
 use crate::{
@@ -41,7 +41,7 @@ pub(crate) struct Canvas {
     /// The y coordinate at which the last panel ends.
     pub(crate) bottom: i32,
     /// The SVG elements, from back to front.
-    shapes: Vec<Markup>,
+    shapes: Vec<Html>,
     /// The area and text of each line of text.
     labels: Vec<(Area, String)>,
     /// The area and class of each box.
@@ -291,7 +291,7 @@ impl Canvas {
             svg xmlns="http://www.w3.org/2000/svg" width=(WIDTH) height=(height)
                 viewBox={ "0 0 " (WIDTH) " " (height) } role="img" {
                 "\n" title { (title) } desc { (caption.replace('*', "")) }
-                "\n" style { "\n" (PreEscaped(include_str!("figure.css"))) }
+                "\n" style { "\n" (Html::from_already_escaped_const(include_str!("figure.css"))) }
                 "\n" rect class="paper" x="0.5" y="0.5" width=(WIDTH - 1) height=(height - 1) rx="4" {}
                 @for shape in self.shapes { "\n" (shape) }
                 "\n"

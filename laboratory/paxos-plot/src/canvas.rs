@@ -2,7 +2,7 @@
 //!
 //! Each element takes a CSS `class` from `plot.css`, which sets its appearance. All text is escaped.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::text::{BOLD_FACTOR, wrap};
 
@@ -11,7 +11,7 @@ pub(crate) struct Canvas {
     pub(crate) width: f64,
     /// The height of the content so far, which is where the next element starts.
     pub(crate) height: f64,
-    pub(crate) elements: Vec<Markup>,
+    pub(crate) elements: Vec<Html>,
 }
 
 /// Which part of a text is placed at the given position, as in SVG's `text-anchor`.

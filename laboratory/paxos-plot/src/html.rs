@@ -1,6 +1,6 @@
 //! Renders a report as a single HTML file that works in print and on screens of any width.
 
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Html, html};
 
 use crate::{Chart, Figure, Report, Section, Table, palette::styles, summary, svg::strip_control_characters};
 
@@ -15,7 +15,7 @@ impl Report {
                     meta charset="utf-8";
                     meta name="viewport" content="width=device-width, initial-scale=1";
                     title { (self.title) }
-                    style { (PreEscaped(styles())) (PreEscaped(include_str!("page.css"))) }
+                    style { (Html::from_already_escaped(styles())) (Html::from_already_escaped_const(include_str!("page.css"))) }
                 }
                 body {
                     div class="page" {
@@ -45,7 +45,7 @@ impl Report {
 }
 
 /// Renders the table of contents, which links to every section and figure.
-fn render_contents(sections: &[Section]) -> Markup {
+fn render_contents(sections: &[Section]) -> Html {
     let link = |id: String, text: &str| html! { a href={ "#" (id) } { (text) } };
     let figure_list = |figures: &[Figure]| {
         html! { ul { @for figure in figures { li { (link(figure_id(figure, sections), &figure.title)) } } } }
@@ -58,7 +58,7 @@ fn render_contents(sections: &[Section]) -> Markup {
 }
 
 /// Renders a section in the order that [`Section`] describes.
-fn render_section(section: &Section, all_sections: &[Section]) -> Markup {
+fn render_section(section: &Section, all_sections: &[Section]) -> Html {
     let (failures, findings): (Vec<_>, Vec<_>) = section.tables.iter().partition(|table| has_failure(table));
     let (question, caveats) = section.text.split_at(section.text.len().min(1));
 
@@ -85,7 +85,7 @@ fn render_section(section: &Section, all_sections: &[Section]) -> Markup {
 }
 
 /// Renders `text`, in which each word that is one of the [`DATA_FILES`] links to that file.
-fn with_file_links(text: &str) -> Markup {
+fn with_file_links(text: &str) -> Html {
     html! {
         @for word in text.split_inclusive(' ') {
             @let (name, punctuation) = word.split_at(word.trim_end_matches([' ', ',', '.']).len());
@@ -102,7 +102,7 @@ fn has_failure(table: &Table) -> bool {
 }
 
 /// Renders a figure with its caption, followed by a collapsed section with its data.
-fn render_figure(figure: &Figure, anchor: &str) -> Markup {
+fn render_figure(figure: &Figure, anchor: &str) -> Html {
     let tables = figure.data_tables();
     let chart_class = match figure.chart {
         Chart::Curves(_) => "curves",
@@ -126,7 +126,7 @@ fn render_figure(figure: &Figure, anchor: &str) -> Markup {
     }
 }
 
-fn render_table(table: &Table) -> Markup {
+fn render_table(table: &Table) -> Html {
     let column_class = |column: usize| is_numeric_column(table, column).then_some("number");
     html! {
         div.scroll.many-columns[table.head.len() > MAX_PORTRAIT_COLUMNS] tabindex="0" {

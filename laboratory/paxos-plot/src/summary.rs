@@ -5,7 +5,7 @@
 //! end with [`BEST_MARK`] and [`WARNING_MARK`]. The section's first paragraph is a note on the whole table, and the
 //! others are the warnings. In a reason or in the note, a name in backticks refers to another section.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::{Report, Section};
 
@@ -56,7 +56,7 @@ pub fn text(section: &Section) -> String {
     lines.join("\n")
 }
 
-pub(crate) fn render(section: &Section, report: &Report) -> Markup {
+pub(crate) fn render(section: &Section, report: &Report) -> Html {
     let rows = rows(section);
     let Some((header, body)) = rows.split_first() else { return html! {} };
 
@@ -91,7 +91,7 @@ pub(crate) fn render(section: &Section, report: &Report) -> Markup {
 
 /// Renders a row's results. Its reason goes on a line below them, because a narrow column would make the table too tall
 /// for the first screen.
-fn render_row(row: &Row<'_>, report: &Report) -> Markup {
+fn render_row(row: &Row<'_>, report: &Report) -> Html {
     html! {
         tr {
             th scope="row" { a href={ "#" (row.figure) } { (row.name) } " " small { (row.measure) } }
@@ -111,7 +111,7 @@ fn render_row(row: &Row<'_>, report: &Report) -> Markup {
 }
 
 /// Renders `text`, in which each name in backticks links to that section if the report has one.
-fn with_links(text: &str, report: &Report) -> Markup {
+fn with_links(text: &str, report: &Report) -> Html {
     html! {
         @for (index, part) in text.split('`').enumerate() {
             @if index % 2 == 0 {

@@ -1,6 +1,6 @@
 //! Renders a figure as SVG, either as a standalone file or for embedding in an HTML report. Lengths are in pixels.
 
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 
 use crate::{
     Chart, Figure, bars,
@@ -46,14 +46,14 @@ impl Figure {
 
     /// Turns `canvas` into the contents of an SVG file, with a margin and its own style sheet.
     fn standalone_svg(&self, canvas: Canvas) -> String {
-        let style_sheet = html! { style { (PreEscaped(styles())) } };
+        let style_sheet = html! { style { (Html::from_already_escaped(styles())) } };
         let element = self.svg_element(canvas, STANDALONE_MARGIN, "plot", style_sheet);
         strip_control_characters(&element.into_string())
     }
 
     /// Renders only the chart, for an HTML page that supplies the styles and the surrounding text. There is one drawing
     /// for a wide page and one for a phone, and the page displays whichever fits.
-    pub(crate) fn inline_svgs(&self) -> Markup {
+    pub(crate) fn inline_svgs(&self) -> Html {
         let margin = 0.0;
         let drawing = |width, class| self.svg_element(self.chart_canvas(width), margin, class, html! {});
         html! { (drawing(PAGE_WIDTH, "plot wide")) (drawing(PHONE_WIDTH, "plot narrow")) }
@@ -81,7 +81,7 @@ impl Figure {
     }
 
     /// Wraps `canvas` in an `<svg>` element with a background, a title and a description.
-    fn svg_element(&self, canvas: Canvas, margin: f64, class: &str, style_sheet: Markup) -> Markup {
+    fn svg_element(&self, canvas: Canvas, margin: f64, class: &str, style_sheet: Html) -> Html {
         let origin = format_px(-margin);
         let width = format_px(canvas.width + 2.0 * margin);
         let height = format_px(canvas.height + 2.0 * margin);

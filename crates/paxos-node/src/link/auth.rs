@@ -58,7 +58,7 @@
 
 use std::io;
 
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit as _, Mac};
 use paxos_tag::TagKey;
 use sha2::Sha256;
 

@@ -18,7 +18,7 @@ use std::{
 };
 
 use hex::FromHex;
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit as _};
 use paxos_host::trust::TrustedCluster;
 use sha2::Sha256;
 

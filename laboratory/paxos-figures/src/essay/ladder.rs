@@ -2,7 +2,7 @@
 //! each ballot, and each step of the argument gets its own picture of it. All ballots, reports and proposals come from
 //! actually playing the run.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use paxos_process::NodeId;
 
 use super::{
@@ -118,7 +118,7 @@ pub(super) fn ladder_picture(stage: Stage, strings: &StringTable) -> Run {
     Run::still(Drawing { svg: markup.into_string(), height }, localise!(strings, description_key))
 }
 
-fn column_headers(strings: &StringTable) -> Markup {
+fn column_headers(strings: &StringTable) -> Html {
     let baseline = 16;
     html! {
         (label(BALLOT_COLUMN_X, baseline, "note small", &localise!(strings, "label-ballot")))
@@ -128,7 +128,7 @@ fn column_headers(strings: &StringTable) -> Markup {
 }
 
 /// Draws each ballot's proposal, including that of the final row for all higher ballots.
-fn proposal_cells(attempts: &[Attempt], revealed_rows: usize, strings: &StringTable) -> Markup {
+fn proposal_cells(attempts: &[Attempt], revealed_rows: usize, strings: &StringTable) -> Html {
     let chosen_value = attempts[CHOSEN_ROW].proposal.value;
     html! {
         @for row in 0..=attempts.len() {
@@ -147,7 +147,7 @@ fn proposal_cells(attempts: &[Attempt], revealed_rows: usize, strings: &StringTa
 }
 
 /// Draws the arrows and remarks for one step of the argument.
-fn annotations(stage: Stage, attempts: &[Attempt], strings: &StringTable) -> Markup {
+fn annotations(stage: Stage, attempts: &[Attempt], strings: &StringTable) -> Html {
     let ellipsis_row = attempts.len();
     let chosen_value = attempts[CHOSEN_ROW].proposal.value;
 
@@ -173,7 +173,7 @@ fn annotations(stage: Stage, attempts: &[Attempt], strings: &StringTable) -> Mar
 }
 
 /// Highlights the cells that this step of the argument is about.
-fn highlight(stage: Stage, attempts: &[Attempt]) -> Markup {
+fn highlight(stage: Stage, attempts: &[Attempt]) -> Html {
     let column_area = |x, first_row: usize, last_row: usize| {
         let height = row_top(last_row) - row_top(first_row) + CELL_HEIGHT + 2 * HIGHLIGHT_PADDING;
         centred_area(x, row_top(first_row) - HIGHLIGHT_PADDING, 76, height)
@@ -196,7 +196,7 @@ fn highlight(stage: Stage, attempts: &[Attempt]) -> Markup {
 }
 
 /// Draws a row that shows only votes. The majority that chooses a value gets a frame.
-fn vote_cells(row: usize, attempt: &Attempt, strings: &StringTable) -> Markup {
+fn vote_cells(row: usize, attempt: &Attempt, strings: &StringTable) -> Html {
     let value = attempt.proposal.value;
     html! {
         @if row == CHOSEN_ROW { (majority_frame(row, &attempt.voters)) }
@@ -208,7 +208,7 @@ fn vote_cells(row: usize, attempt: &Attempt, strings: &StringTable) -> Markup {
 }
 
 /// Draws a row of promises, and reveals the votes that they report once the argument has reached them.
-fn report_cells(row: usize, attempt: &Attempt, stage: Stage, strings: &StringTable) -> Markup {
+fn report_cells(row: usize, attempt: &Attempt, stage: Stage, strings: &StringTable) -> Html {
     let promisers: Vec<_> = attempt.reports.iter().map(|(node, _)| *node).collect();
     html! {
         (majority_frame(row, &promisers))
@@ -225,7 +225,7 @@ fn report_cells(row: usize, attempt: &Attempt, stage: Stage, strings: &StringTab
 }
 
 /// Draws a ballot's votes below the cells that show its reports. The next ballot's reports refer to these votes.
-fn votes_below_reports(row: usize, attempt: &Attempt, strings: &StringTable) -> Markup {
+fn votes_below_reports(row: usize, attempt: &Attempt, strings: &StringTable) -> Html {
     let value = attempt.proposal.value;
     html! {
         @for node in &attempt.voters {
@@ -236,24 +236,24 @@ fn votes_below_reports(row: usize, attempt: &Attempt, strings: &StringTable) -> 
     }
 }
 
-fn cell(node: NodeId, row: usize, class: &str, lines: &[String]) -> Markup {
+fn cell(node: NodeId, row: usize, class: &str, lines: &[String]) -> Html {
     let area = centred_area(node_x(node), row_top(row), 70, CELL_HEIGHT);
     html! { g class="small" { (text_box(area, class, lines)) } }
 }
 
 /// Draws a frame around the cells of `nodes`, which must be adjacent.
-fn majority_frame(row: usize, nodes: &[NodeId]) -> Markup {
+fn majority_frame(row: usize, nodes: &[NodeId]) -> Html {
     let cells = nodes.iter().map(|node| centred_area(node_x(*node), row_top(row) - 4, 78, CELL_HEIGHT + 8));
     rectangle(cells.reduce(Area::union).expect("a majority"), "majority")
 }
 
 /// Draws a remark between the row in which the value is chosen and the next row.
-fn remark(x: i32, key: &str, strings: &StringTable) -> Markup {
+fn remark(x: i32, key: &str, strings: &StringTable) -> Html {
     label(x, row_top(CHOSEN_ROW) + CELL_HEIGHT + 18, "small strong", &localise!(strings, key))
 }
 
 /// Draws an arrow in the colour of `value`, from `(x, y)` down to the top of `row`.
-fn down_arrow(x: i32, y: i32, row: usize, value: &str) -> Markup {
+fn down_arrow(x: i32, y: i32, row: usize, value: &str) -> Html {
     let path = format!("M{x} {y}V{}l-4 -6m4 6l4 -6", row_top(row) - 1);
     html! { g class={ "arrow " (colour_class(value)) } { path d=(path) {} } }
 }

@@ -3,7 +3,7 @@
 //! The picture's columns are identified by node IDs. Here, the clients occupy the columns `N1` and `N3`, and the only
 //! node, which is labelled n1, occupies the middle column `N2`.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use paxos_process::NodeId;
 
 use super::{
@@ -31,7 +31,7 @@ pub(super) struct OneNodeGame {
 
 impl OneNodeGame {
     /// Handles a request from the client in `column`, and returns the narration and the drawing of the response.
-    fn respond(&mut self, column: NodeId, strings: &StringTable) -> (String, Markup) {
+    fn respond(&mut self, column: NodeId, strings: &StringTable) -> (String, Html) {
         if self.is_down {
             self.has_failed_request = true;
             let note = label(gap_x(column, N2), REPLY_Y, "bad", &localise!(strings, "label-no-answer"));
@@ -182,7 +182,7 @@ pub(super) fn problem_picture(both_are_primary: bool, strings: &StringTable) -> 
 }
 
 /// Draws the two clients, each with the value that it wants.
-fn clients(y: i32, strings: &StringTable) -> Markup {
+fn clients(y: i32, strings: &StringTable) -> Html {
     html! {
         @for column in [N1, N3] {
             @let value = Colour::requested_by(column);
@@ -195,6 +195,6 @@ fn clients(y: i32, strings: &StringTable) -> Markup {
 }
 
 /// Draws the string for `key` as a centred warning.
-fn warning(key: &str, y: i32, strings: &StringTable) -> Markup {
+fn warning(key: &str, y: i32, strings: &StringTable) -> Html {
     label(WIDTH / 2, y, "bad strong", &format!("{WARNING_SIGN} {}", localise!(strings, key)))
 }

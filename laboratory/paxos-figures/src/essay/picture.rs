@@ -6,7 +6,7 @@
 //! `class` is a list of CSS classes from [`STYLE`]. On the page, the classes `soon` and `late` make a shape fade in
 //! with a move's request and reply respectively.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use paxos_process::NodeId;
 
 use super::{
@@ -43,17 +43,17 @@ pub(super) const fn fault_area(column: NodeId) -> Area {
 }
 
 /// Draws a line of text centred on `x`, with its baseline at `y`.
-pub(super) fn label(x: i32, y: i32, class: &str, text: &str) -> Markup {
+pub(super) fn label(x: i32, y: i32, class: &str, text: &str) -> Html {
     html! { text class=(format!("middle {class}").trim()) x=(x) y=(y) { (text) } }
 }
 
-pub(super) fn rectangle(Area { x, y, width, height }: Area, class: &str) -> Markup {
+pub(super) fn rectangle(Area { x, y, width, height }: Area, class: &str) -> Html {
     html! { rect class=(class.trim()) x=(x) y=(y) width=(width) height=(height) rx="4" {} }
 }
 
 /// Draws a box with centred lines of text. For a vote, `class` is just the colour. Other boxes add a class such as
 /// `chosen`, `learned` or `empty`.
-pub(super) fn text_box(area: Area, class: &str, lines: &[String]) -> Markup {
+pub(super) fn text_box(area: Area, class: &str, lines: &[String]) -> Html {
     let line_spacing = LINE_HEIGHT - 1;
     let text_top = area.y + (area.height - lines.len() as i32 * line_spacing) / 2;
     let baselines = (text_top + 10..).step_by(line_spacing as usize);
@@ -91,7 +91,7 @@ pub(super) const fn gap_x(from: NodeId, to: NodeId) -> i32 {
 }
 
 /// Draws the three columns' timelines, from the top down to `height`.
-pub(super) fn timelines(height: i32) -> Markup {
+pub(super) fn timelines(height: i32) -> Html {
     html! {
         g {
             @for column in NODES { line class="time" x1=(column_x(column)) y1="0" x2=(column_x(column)) y2=(height) {} }
@@ -101,7 +101,7 @@ pub(super) fn timelines(height: i32) -> Markup {
 
 /// Draws a labelled arrow for a message that arrives at height `y`. With the class `slow`, the message comes down from
 /// an earlier band. With the class `back`, it is a reply, and its label goes below that of the request.
-pub(super) fn arrow(from: NodeId, to: NodeId, y: i32, class: &str, text: &str) -> Markup {
+pub(super) fn arrow(from: NodeId, to: NodeId, y: i32, class: &str, text: &str) -> Html {
     let direction = (column_x(to) - column_x(from)).signum();
     let tip_x = column_x(to) - 2 * direction;
     let path_start = if class.contains("slow") {
@@ -122,13 +122,7 @@ pub(super) fn arrow(from: NodeId, to: NodeId, y: i32, class: &str, text: &str) -
 }
 
 /// Draws a node's card, with its name and its rows. `rows` is `None` if the node is down.
-pub(super) fn card(
-    column: NodeId,
-    name: &str,
-    height: i32,
-    rows: Option<Vec<CardRow>>,
-    strings: &StringTable,
-) -> Markup {
+pub(super) fn card(column: NodeId, name: &str, height: i32, rows: Option<Vec<CardRow>>, strings: &StringTable) -> Html {
     let centre = column_x(column);
     let frame_class = if rows.is_some() { "node" } else { "node down" };
     let row_tops = (CARD_TOP + CARD_NAME_HEIGHT..).step_by(CARD_ROW_HEIGHT as usize);

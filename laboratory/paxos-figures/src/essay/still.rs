@@ -1,6 +1,6 @@
 //! Renders a run as a static picture, for the book and for viewers that don't run JavaScript.
 
-use maud::{PreEscaped, html};
+use maud::{Html, html};
 
 use super::{picture::STYLE, tree::Run};
 use crate::canvas::WIDTH;
@@ -20,7 +20,7 @@ pub(super) fn render_svg(caption: &str, run: &Run) -> String {
                 @if run.decisive_move == Some(move_number) {
                     rect class="decisive" x="1" width=(WIDTH - 2) height=(drawing.height) {}
                 }
-                (PreEscaped(&drawing.svg))
+                (Html::from_already_escaped(drawing.svg.clone()))
             }
         });
         height += drawing.height;
@@ -31,7 +31,7 @@ pub(super) fn render_svg(caption: &str, run: &Run) -> String {
         svg xmlns="http://www.w3.org/2000/svg" width=(WIDTH) height=(height)
             viewBox={ "0 0 " (WIDTH) " " (height) } role="img" {
             "\n" title { (caption) } desc { (final_state.description) }
-            "\n" style { "\n" (PreEscaped(STYLE)) }
+            "\n" style { "\n" (Html::from_already_escaped_const(STYLE)) }
             "\n" rect class="paper" x="0.5" y="0.5" width=(WIDTH - 1) height=(height - 1) rx="4" {}
             @for group in groups { (group) }
             "\n"

@@ -5,7 +5,7 @@
 //! reported vote, so the incorrect repairs need this small model. A test checks that the correct repair gives the same
 //! result as the real log.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use paxos_messages::Ballot;
 use paxos_process::NodeId;
 
@@ -217,7 +217,7 @@ impl TakeoverGame {
 }
 
 /// Draws a move's *band*, its slice of the sequence diagram, by putting `markup` on top of the nodes' timelines.
-fn draw_band(markup: &Markup, height: i32) -> Drawing {
+fn draw_band(markup: &Html, height: i32) -> Drawing {
     Drawing { svg: html! { (timelines(height)) (markup) }.into_string(), height }
 }
 

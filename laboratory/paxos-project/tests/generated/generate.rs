@@ -125,8 +125,8 @@ impl Visit<'_> for Mutator<'_> {
     }
 
     fn visit_arm(&mut self, arm: &syn::Arm) {
-        if let Some((_, guard)) = &arm.guard {
-            self.mutate_condition(guard);
+        if let syn::Pat::Guard(guarded) = &arm.pat {
+            self.mutate_condition(&guarded.guard);
         }
         self.visit_expr(&arm.body);
     }

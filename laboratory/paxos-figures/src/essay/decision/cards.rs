@@ -2,7 +2,7 @@
 //! n1 and n3, and the outcome, which the reader can see but the nodes can't. Designs without votes also show the two
 //! database servers whose primary is being chosen.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use paxos_process::NodeId;
 
 use super::{DecisionGame, Failure, Links, PROPOSERS};
@@ -49,7 +49,7 @@ pub(super) fn draw_state(game: &DecisionGame, strings: &StringTable) -> Drawing 
 }
 
 /// Draws a node's in-flight proposal, if it has one, as an envelope that the reader can click to deliver it.
-fn envelope(cluster: &Cluster, id: NodeId) -> Markup {
+fn envelope(cluster: &Cluster, id: NodeId) -> Html {
     let Some(proposal) = cluster.node(id).proposal else { return html! {} };
     let line_x = column_x(id) + IN_FLIGHT_OFFSET * inward_direction(id);
     let envelope_x = column_x(id) + 34 * inward_direction(id);
@@ -118,7 +118,7 @@ pub(super) fn vote_class(cluster: &Cluster, vote: Vote) -> String {
 }
 
 /// Draws the link between n1 and n3, which passes below n2. A broken link has a gap for its label.
-fn outer_link(links: Links, top: i32, strings: &StringTable) -> Markup {
+fn outer_link(links: Links, top: i32, strings: &StringTable) -> Html {
     let y = top + 12;
     let middle = WIDTH / 2;
 
@@ -138,7 +138,7 @@ fn outer_link(links: Links, top: i32, strings: &StringTable) -> Markup {
 }
 
 /// Draws the chosen values, and a warning if the run has failed.
-fn outcome(game: &DecisionGame, y: i32, strings: &StringTable) -> Markup {
+fn outcome(game: &DecisionGame, y: i32, strings: &StringTable) -> Html {
     let cluster = &game.cluster;
     let middle = WIDTH / 2;
 
@@ -172,7 +172,7 @@ fn outcome(game: &DecisionGame, y: i32, strings: &StringTable) -> Markup {
 
 /// Draws the blue and green database servers as cylinders. A server acts as the primary as soon as a node has given its
 /// colour to a client. `are_primary` holds this flag for blue, then for green.
-pub(in crate::essay) fn servers(are_primary: [bool; 2], y: i32, strings: &StringTable) -> Markup {
+pub(in crate::essay) fn servers(are_primary: [bool; 2], y: i32, strings: &StringTable) -> Html {
     html! {
         @for (id, is_primary) in PROPOSERS.into_iter().zip(are_primary) {
             @let centre = column_x(id);

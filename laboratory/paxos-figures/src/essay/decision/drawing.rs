@@ -1,7 +1,7 @@
 //! Draws one move of a [`DecisionGame`](super::DecisionGame) as a *band*: a horizontal slice of a sequence diagram,
 //! with the move's messages and the votes that they cause.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use paxos_messages::Ballot;
 use paxos_process::NodeId;
 
@@ -37,7 +37,7 @@ impl Turn<'_> {
 
     /// Draws this band's part of the dashed line for a node's in-flight proposal. The line for a new proposal branches
     /// off the node's timeline.
-    fn in_flight_line(&self, id: NodeId) -> Markup {
+    fn in_flight_line(&self, id: NodeId) -> Html {
         let Some(proposal) = self.after.cluster.node(id).proposal else { return html! {} };
         let was_in_flight = self.before.node(id).proposal.is_some_and(|earlier| earlier.vote == proposal.vote);
         let line_x = column_x(id) + IN_FLIGHT_OFFSET * inward_direction(id);
@@ -50,7 +50,7 @@ impl Turn<'_> {
         html! { g class={ "arrow " (colour_class(proposal.vote.value.name())) } { path class="waiting" d=(path) {} } }
     }
 
-    fn draw_event(&self, event: Event) -> Markup {
+    fn draw_event(&self, event: Event) -> Html {
         let strings = self.strings;
         let design = self.before.design;
         let fault_box = |id, class, keys: &[&str]| {
@@ -75,7 +75,7 @@ impl Turn<'_> {
 
     /// Draws the request and reply of phase 1. The promise is written above the reply's arrow and the reported vote
     /// below it, so that no label has to combine the two.
-    fn draw_prepare(&self, from: NodeId, to: NodeId, ballot: Ballot, reply: Result<Option<Vote>, Refusal>) -> Markup {
+    fn draw_prepare(&self, from: NodeId, to: NodeId, ballot: Ballot, reply: Result<Option<Vote>, Refusal>) -> Html {
         let strings = self.strings;
         let design = self.before.design;
         let (request_key, reply_key) = match self.after.links {
@@ -107,7 +107,7 @@ impl Turn<'_> {
     }
 
     /// Draws the arrival of a proposal, and the reply to it.
-    fn draw_delivery(&self, from: NodeId, to: NodeId, vote: Vote, reply: Result<(), Refusal>) -> Markup {
+    fn draw_delivery(&self, from: NodeId, to: NodeId, vote: Vote, reply: Result<(), Refusal>) -> Html {
         let strings = self.strings;
         let design = self.before.design;
         let Vote { ballot, value } = vote;
@@ -140,7 +140,7 @@ impl Turn<'_> {
 
     /// Draws a box for the value that a node learned, or else the vote that it cast, during this move. The box is
     /// placed away from the labels of the arrows.
-    fn state_change_box(&self, id: NodeId) -> Markup {
+    fn state_change_box(&self, id: NodeId) -> Html {
         let strings = self.strings;
         let cluster = &self.after.cluster;
         let before = self.before.node(id);

@@ -1,7 +1,7 @@
 //! Draws the [`LogGame`]. Each move is a *band*, a slice of a sequence diagram with the move's messages. Below the
 //! bands come a card with each node's slots, the two clients and the line that marks the split.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use paxos_board::{Cell, Column, Moved};
 
 use super::{CLIENT_VALUES, ClientState, LEFT, LogGame, Move, NODE_COUNT, RIGHT, node_id};
@@ -70,7 +70,7 @@ fn node_index(name: &str) -> usize {
 }
 
 /// Draws one arrow of a broadcast. A lost message ends in a cross at the split.
-fn arrow(game: &LogGame, from_x: i32, to_x: i32, is_lost: bool) -> Markup {
+fn arrow(game: &LogGame, from_x: i32, to_x: i32, is_lost: bool) -> Html {
     let direction = (to_x - from_x).signum();
     // Longer arrows run lower down, so that they don't overlap.
     let y = 21 + 6 * (to_x - from_x).abs() / NODE_SPACING;
@@ -92,7 +92,7 @@ fn split_x(game: &LogGame) -> Option<i32> {
     game.left_size.map(|left_size| (node_x(left_size - 1) + node_x(left_size)) / 2)
 }
 
-fn timelines(game: &LogGame, height: i32) -> Markup {
+fn timelines(game: &LogGame, height: i32) -> Html {
     html! {
         g {
             @for x in (0..NODE_COUNT).map(node_x) { line class="time" x1=(x) y1="0" x2=(x) y2=(height) {} }
@@ -129,7 +129,7 @@ pub(super) fn draw_state(game: &LogGame, strings: &StringTable) -> Drawing {
 }
 
 /// Draws a node's card, with its name, its role and a box for each slot.
-fn card(game: &LogGame, node: usize, slots: &[Column], strings: &StringTable) -> Markup {
+fn card(game: &LogGame, node: usize, slots: &[Column], strings: &StringTable) -> Html {
     let x = node_x(node);
     let member = &game.view.nodes[node];
     let (role_class, role_key) =

@@ -8,7 +8,7 @@ use std::rc::Rc;
 use quote::ToTokens;
 use syn::punctuated::Punctuated;
 use syn::spanned::Spanned as _;
-use syn::{BinOp, Token, UnOp};
+use syn::{BinOp, ReceiverKind, Token, UnOp};
 
 use super::checks::{compact_text, flatten_tokens};
 use super::{Arm, Code, Comparison, Expr, ExprKind, Item, LetCondition, Name, Parameter, Pattern, Stmt};
@@ -44,8 +44,10 @@ impl Reader {
         }
 
         let read_input = |input: &syn::FnArg| match input {
-            syn::FnArg::Receiver(receiver) if receiver.colon_token.is_none() => {
-                let is_mutable = receiver.reference.is_none() && receiver.mutability.is_some();
+            syn::FnArg::Receiver(
+                receiver @ syn::Receiver { kind: ReceiverKind::Value | ReceiverKind::Reference(..), .. },
+            ) => {
+                let is_mutable = receiver.mutability.is_some(); // `mut self`, but not `&mut self`
                 Ok(Parameter { pattern: Pattern::Variable { name: "self".into(), is_mutable }, ty: None })
             }
             syn::FnArg::Receiver(receiver) => self.reject(receiver),
@@ -276,8 +278,11 @@ impl Reader {
     }
 
     fn read_arm(&self, arm: &syn::Arm) -> Outcome<Arm> {
-        let guard = arm.guard.as_ref().map_or_else(|| Ok(Vec::new()), |(_, guard)| self.read_conditions(guard))?;
-        Ok(Arm { pattern: self.read_pattern(&arm.pat)?, guard, body: self.read_expr(&arm.body)? })
+        let (pattern, guard) = match &arm.pat {
+            syn::Pat::Guard(guarded) => (&*guarded.pat, self.read_conditions(&guarded.guard)?),
+            pattern => (pattern, Vec::new()),
+        };
+        Ok(Arm { pattern: self.read_pattern(pattern)?, guard, body: self.read_expr(&arm.body)? })
     }
 
     fn read_block(&self, block: &syn::Block) -> Outcome<Expr> {

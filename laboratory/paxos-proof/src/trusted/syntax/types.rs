@@ -41,7 +41,7 @@ impl Reader {
             syn::Type::Tuple(tuple) => {
                 Ok(Type::Tuple(tuple.elems.iter().map(|element| self.read_type(element)).collect::<Outcome<_>>()?))
             }
-            syn::Type::Path(syn::TypePath { qself: None, path }) if path.segments.len() == 1 => {
+            syn::Type::Path(syn::TypePath { qself: None, path, .. }) if path.segments.len() == 1 => {
                 let name = self.resolve_name(&path.segments[0].ident);
                 if !self.knows_type(&name) {
                     return self.reject(ty);
@@ -73,7 +73,7 @@ impl Reader {
                 if let syn::ReturnType::Type(_, return_type) = &list.output {
                     self.read_type(return_type)?;
                 }
-                list.inputs.iter().map(|input| self.read_type(input)).collect()
+                list.inputs.iter().map(|input| self.read_type(&input.ty)).collect()
             }
         }
     }
