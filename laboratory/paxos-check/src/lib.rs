@@ -90,9 +90,6 @@ use std::hash::Hash;
 
 use paxos_messages::Observed;
 use paxos_process::Process;
-// Only a test uses stateright, but a development dependency can't be optional.
-#[cfg(feature = "stateright")]
-use stateright as _;
 
 /// A process that the model checker can search. It is [`Observed`], and all its data can be shared between threads.
 pub trait Checkable:
