@@ -228,6 +228,18 @@ async fn a_run_that_only_compacts_the_log_keeps_the_past_protected() {
     }
 }
 
+/// A snapshot can make the earlier digest useless while the node runs. Whether it does depends on timing, so this test
+/// deletes the digest instead.
+#[tokio::test]
+async fn a_run_without_writes_saves_the_digest_again() {
+    let (_dir, configs) = stopped_cluster(1, Protocol::Multi).await;
+    let node = start::<Original>(&configs[0]).await;
+    fs::remove_file(digest_file(&configs[0])).unwrap();
+    read_and_stop(&[node], 99).await;
+
+    assert_refused::<Edited>(&configs[0]).await;
+}
+
 #[tokio::test]
 async fn the_digest_of_another_log_is_ignored() {
     let (dir, configs) = stopped_cluster(1, Protocol::Multi).await;
