@@ -111,7 +111,7 @@ function possibleMove(command, { nodes, client }) {
   const isProposing = node.actions.some((action) => action.command === `fire ${name} Retry`);
   if (verb === "fire") return isProposing && `fire ${name}'s Retry timer`;
   if (verb === "crash") return client || !node.learned.length ? command : `${command}, so that it forgets the result`;
-  if (request === "campaign") return `ask ${name} to lead`;
+  if (request === "campaign") return node.leads === null && `ask ${name} to lead`;
 
   const isReady = client ? node.leads !== null && !node.is_taking_over : !isProposing && node.learned.length === 0;
   return isReady && `ask ${name} to propose ${value}`;

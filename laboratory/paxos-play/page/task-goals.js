@@ -234,7 +234,9 @@ function electionIsNeeded(view) {
   const candidates = ["n2", "n3"].filter((node) => !hasLearnedBlue(view.events, node));
   const why = "A node that hasn't learned blue must win an election while n1 is down.";
   const isDue = isIdle(view) || (view.nodes.some(isLeader) && !isElecting(view));
-  return isDue && { why, moves: candidates.map((node) => `request ${node} campaign`) };
+  // A node that already leads has to crash before it can be elected again.
+  const moves = [...candidates.map((node) => `request ${node} campaign`), ...candidates.map((node) => `crash ${node}`)];
+  return isDue && { why, moves };
 }
 
 /** @param {View} view */

@@ -218,12 +218,20 @@ for (const [number, commands, expected] of [
   [
     7,
     `${N1_HAS_A_VOTE}; request n2 campaign; deliver n2 n3 Prepare; deliver n3 n2 Promise; crash n1`,
-    "request n2 campaign",
+    "request n3 campaign",
+  ],
+  [
+    7,
+    `${N1_HAS_A_VOTE}; deliver n1 n3 Accept; deliver n3 n1 Accepted; fire n1 Heartbeat; deliver n1 n3 Heartbeat; ` +
+      "request n2 campaign; deliver n2 n3 Prepare; deliver n3 n2 Promise; crash n1",
+    "crash n2",
   ],
 ]) {
   test(`lesson ${number} advises “${expected}” after “${commands}”`, async () => {
     const task = LESSONS[number - 1];
-    assert.equal(advisedMove(task, await play(task, commands.split("; "))), expected);
+    const run = await play(task, commands.split("; "));
+    assert.equal(advisedMove(task, run), expected);
+    await followAdvice(task, run);
   });
 }
 
