@@ -181,7 +181,7 @@ const ESSAY_FILE: &str = "invent.html";
 /// The start of each HTML page that shows a linked source file.
 const SOURCE_PAGE_HEAD: &str =
     r#"<!doctype html><meta charset="utf-8"><meta name="color-scheme" content="light dark">"#;
-const MDBOOK_VERSION: &str = "0.5.2";
+const MDBOOK_VERSION: &str = "0.5.4";
 const TOOLS_DIR: &str = "target/tools";
 const CONDA_DIR: &str = "target/tools/conda";
 
