@@ -34,6 +34,9 @@ impl Seed {
     /// Creates the data for one of the founding `members` in `directory`, with `records` as its log. If the call is
     /// interrupted, it can be retried.
     ///
+    /// `write_programs` may write the file `programs` to the staging directory that it is given. That file is then put
+    /// in place before the log.
+    ///
     /// # Errors
     ///
     /// If the directory is in use or cannot be written to. If it contains other files, the error kind is
@@ -44,6 +47,7 @@ impl Seed {
         identity: Identity,
         members: NodeSet,
         records: Vec<R>,
+        write_programs: impl FnOnce(&Path) -> io::Result<()>,
     ) -> Result<(), StoreError> {
         let write_error = |error| WalError::Io { action: "write to", path: directory.to_owned(), error };
         create_directory(directory).and_then(|()| check_unused(directory)).map_err(write_error)?;
@@ -67,6 +71,7 @@ impl Seed {
         remove_leftovers(directory).map_err(write_error)?;
         let staging_result = Store::create(&staging, identity).and_then(|mut store| {
             store.checkpoint(records)?;
+            write_programs(&staging).map_err(write_error)?;
             // Register the node as a new member, so that its peers will tell it if it had other data in this cluster
             // before.
             KnownNodes::open(&staging, node, Origin::NewCluster).map_err(write_error)?;
@@ -124,6 +129,10 @@ fn remove_leftovers(directory: &Path) -> io::Result<()> {
 fn install_staged_files(directory: &Path, mut lock: &File) -> io::Result<()> {
     let staging = directory.join(RESTORE_DIRECTORY);
     for file in METADATA_FILES.into_iter().chain(["wal"]) {
+        if file == PROGRAMS_FILE && !staging.join(file).try_exists()? {
+            continue;
+        }
+
         fs::rename(staging.join(file), directory.join(file))?;
         sync_directory(directory)?;
     }
@@ -137,4 +146,7 @@ fn install_staged_files(directory: &Path, mut lock: &File) -> io::Result<()> {
 }
 
 /// The files that accompany the log in a data directory.
-const METADATA_FILES: [&str; 3] = ["known-nodes", "cluster-id", "founding-member"];
+const METADATA_FILES: [&str; 4] = ["known-nodes", "cluster-id", "founding-member", PROGRAMS_FILE];
+
+/// The file that describes the types of a custom state machine. Other nodes don't have it.
+const PROGRAMS_FILE: &str = "programs";

@@ -62,20 +62,25 @@ impl Backup {
         }
         let content = executed.as_ref().unwrap_or(&self.content);
 
-        let node_identity = identity(&protocol_id(protocol, summary.machine.as_deref()), node, cluster, quorums);
-        match protocol {
-            Protocol::Multi => self.seed().create(directory, node_identity, members, MultiRecord::initial_log(content)),
-            Protocol::Raft => self.seed().create(directory, node_identity, members, RaftRecord::initial_log(content)),
-            _ => return Err(BackupError::Protocol),
-        }?;
-
         // Record the types of a custom state machine, so that the node can reject a program that would misread its
         // data.
-        if let Some(program) = &self.content.program {
-            programs::record_program(directory, node, program)
-                .map_err(|error| BackupError::from_write_error(directory, error))?;
-        }
-        Ok(())
+        let write_programs = |staging: &Path| match &self.content.program {
+            Some(program) => programs::record_program(staging, node, program),
+            None => Ok(()),
+        };
+
+        let seed = self.seed();
+        let identity = identity(&protocol_id(protocol, summary.machine.as_deref()), node, cluster, quorums);
+        let result = match protocol {
+            Protocol::Multi => {
+                seed.create(directory, identity, members, MultiRecord::initial_log(content), write_programs)
+            }
+            Protocol::Raft => {
+                seed.create(directory, identity, members, RaftRecord::initial_log(content), write_programs)
+            }
+            _ => return Err(BackupError::Protocol),
+        };
+        Ok(result?)
     }
 
     /// Creates a cluster on this machine, as [`LocalCluster::create`] does, and restores the backup to all of its

@@ -99,6 +99,29 @@ fn a_restore_can_be_repeated() {
     });
 }
 
+/// Without the file `programs`, a node can't reject a program that would misread the restored data.
+#[needs("strace")]
+#[test]
+fn a_restored_log_always_comes_with_the_types_of_its_state_machine() {
+    let backup = concat!(env!("CARGO_MANIFEST_DIR"), "/../../crates/paxos-cli/tests/stored/v5/stock.backup");
+
+    at_every_write(|kill| {
+        let cluster = cluster_of(1, "multi");
+        let data_dir = cluster.data_dir(1);
+        let mut restore = paxos(&format!("restore --name second --id 1 --peers 1={} --data", cluster.addresses[0]));
+        restore.arg(&data_dir).arg(backup);
+        if !is_killed(kill, &restore) {
+            return false;
+        }
+
+        if !data_dir.join("wal").exists() {
+            succeeds(&mut restore);
+        }
+        assert!(data_dir.join("programs").exists(), "{kill}");
+        true
+    });
+}
+
 #[needs("strace")]
 #[test]
 fn a_kill_does_not_hide_that_a_founding_member_has_lost_its_data() {
