@@ -153,8 +153,8 @@ fn start_as_member(options: &Options, disk: &DiskState, results: &StepResults, i
 /// The last two steps of every start: open the log, then choose how to run based on its contents.
 fn open_and_run(options: &Options, results: &StepResults, plan: OpenPlan, has_members_file: bool) -> Step {
     let Some(OpenedData { origin, records }) = results.opened else {
-        // After a data loss, the previous run has already stored the report, and perhaps a newer membership too.
-        let report = plan.report.filter(|_| plan.startup_mode != Beginning::Lost);
+        // A run that proved a data loss has already stored the report, and perhaps a newer membership too.
+        let report = plan.report.filter(|_| !results.is_loss_proved);
         return Step::Open(OpenPlan { report, ..plan });
     };
     assert!(

@@ -141,7 +141,7 @@ pub struct StepResults {
     /// What the node found when it opened its log.
     pub opened: Option<OpenedData>,
     /// Whether a peer showed during the last run that this node isn't new and has lost its earlier data.
-    is_loss_proved: bool,
+    pub(super) is_loss_proved: bool,
     /// Set if the last run ended because its initial members were wrong.
     pub(super) contradiction: Option<Contradiction>,
 }

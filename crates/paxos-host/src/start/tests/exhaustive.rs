@@ -177,6 +177,12 @@ impl StartupState {
             _ => {}
         }
 
+        if let Step::Open(plan) = step
+            && !results.leader_responses.is_empty()
+        {
+            require(plan.report.is_some(), "a node that joins stores the current members");
+        }
+
         // The remaining rules apply to the steps that run the node.
         let Some(run) = run_plan_of(step) else { return };
         if files.unwrap().records == Records::Used {
