@@ -62,13 +62,17 @@ impl Setting {
     /// The estimated latency allows for them only in part, because a quorum may do without them. The measured latency
     /// may not show them either, because an overloaded cluster never gets to the operations of the measurement.
     fn burst_interval(&self, runs: &[&Run]) -> Time {
-        let is_slow_throughout =
-            |(at, fault): &(Time, Fault)| *at == 0 && matches!(fault, Fault::Slow(..) | Fault::SlowDisk(..));
-        if self.is_open_loop() && self.faults.iter().any(is_slow_throughout) && !self.has_loss() {
+        let has_slow_nodes = self.faults.iter().any(|fault| self.is_early_slowdown(fault));
+        if self.is_open_loop() && has_slow_nodes && !self.has_loss() {
             (median(Metric::Gap)(runs) * MILLISECOND as f64) as Time
         } else {
             0
         }
+    }
+
+    /// Whether `fault` slows down a node or its disk before the measurement starts.
+    fn is_early_slowdown(&self, (at, fault): &(Time, Fault)) -> bool {
+        *at < self.warm_up.max(1) && matches!(fault, Fault::Slow(..) | Fault::SlowDisk(..))
     }
 
     /// Returns this setting with a measurement that is long enough for the operations in `runs`, which
@@ -79,9 +83,9 @@ impl Setting {
         let latency = mean_latency(runs).max(burst_interval);
         let latency = if latency == 0 { self.length } else { latency };
 
-        // The faults after the start have been scheduled relative to the warm-up. Slow nodes also delay the first
-        // election, which must end before the measurement starts.
-        let keeps_warm_up = explicit.warm_up || self.faults.iter().any(|(at, _)| *at > 0);
+        // A longer warm-up would move a fault out of the measurement. Early slowdowns are outside it anyway.
+        let is_timed = |fault: &(Time, Fault)| fault.0 > 0 && !self.is_early_slowdown(fault);
+        let keeps_warm_up = explicit.warm_up || self.faults.iter().any(is_timed);
         let min_warm_up = round_up((2 * latency).max(WARM_UP_IN_LATENCIES * burst_interval));
         let warm_up = if keeps_warm_up { self.warm_up } else { self.warm_up.max(min_warm_up) };
         let length = round_up((FLOOR_IN_LATENCIES * latency).max(2 * self.length));

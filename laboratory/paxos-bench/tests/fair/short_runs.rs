@@ -45,11 +45,14 @@ fn no_throughput_exceeds_the_clients_divided_by_the_least_latency() {
 /// Each sync takes 250 ms, which is longer than the scenario's own measurement.
 #[test]
 fn slow_disks_lengthen_an_overloaded_run() {
-    let changes = "slow-disk=1:1000 slow-disk=2:1000 slow-disk=3:1000 rate=2000 clients=200";
     let throughput = |changes: &str| first_point_statistic(&run_first_point("custom", "multi", changes), "answered");
+    let faults = [1, 2, 3].map(|node| format!(r#"["20ms",{{"slow-disk":[{node},1000]}}]"#)).join(",");
 
-    let ratio = throughput(changes) / throughput(&format!("{changes} length=30s"));
-    assert!((0.9..1.1).contains(&ratio), "{ratio}");
+    for slowdown in ["slow-disk=1:1000 slow-disk=2:1000 slow-disk=3:1000", &format!("faults=[{faults}]")] {
+        let changes = format!("{slowdown} rate=2000 clients=200");
+        let ratio = throughput(&changes) / throughput(&format!("{changes} length=30s"));
+        assert!((0.9..1.1).contains(&ratio), "{changes}: {ratio}");
+    }
 }
 
 /// The slower row needs terabytes, so the outcome doesn't depend on the machine.
