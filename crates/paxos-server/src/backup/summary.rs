@@ -57,7 +57,7 @@ impl fmt::Display for Summary {
 
         writeln!(
             f,
-            "The backup contains {machine} up to slot {slots}, taken from {node} of cluster {cluster:?} ({protocol})."
+            "The backup contains {machine} before slot {slots}, taken from {node} of cluster {cluster:?} ({protocol})."
         )?;
         if self.is_complete {
             return f.write_str("It includes every write that was acknowledged before the backup started.");
