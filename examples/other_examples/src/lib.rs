@@ -1,4 +1,4 @@
-//! Short programs that run the protocols step by step. Each example is a file next to this package's manifest.
+//! Short programs that run the protocols step by step. Each example is a file in `examples/`.
 //! Run one with `cargo run --example NAME`. `README.md` lists them in the recommended reading order.
 //!
 //! The log and register examples use [`Cluster`], a simulated cluster that prints what happens inside it. `roles_apart`

@@ -27,7 +27,8 @@ pub(crate) fn check(crates: &[Crate], files: &[TextFile]) -> Vec<Failure> {
 }
 
 fn uses_debug_assert(krate: &Crate, files: &[TextFile]) -> bool {
-    let dir_prefix = format!("{}/", krate.dir);
+    // The `examples` package also builds the files in its parent folder.
+    let dir_prefix = format!("{}/", krate.dir.trim_end_matches("/other_examples"));
     let mut sources = files.iter().filter(|file| file.is_rust() && file.path.starts_with(&dir_prefix));
     // xtask is exempt, because this check has to mention the macro.
     krate.name != "xtask" && sources.any(|file| file.text.contains("debug_assert"))
