@@ -435,11 +435,11 @@ fn a_checkpoint_keeps_the_values_that_were_learned_before_a_restart() {
     assert_eq!(restore(restarted.checkpoint()).checkpoint(), [learned(1), learned(2)]);
 
     // The log doesn't have a value that arrives beyond the gap, so neither does the checkpoint.
-    learn(&mut restarted, [5]);
+    learn(&mut restarted, [3, 5]);
     assert_eq!(restarted.checkpoint(), [learned(1), learned(2)]);
 
     learn(&mut restarted, [0]);
-    assert_eq!(restarted.checkpoint(), [learned(0), learned(1), learned(2)]);
+    assert_eq!(restarted.checkpoint(), [0, 1, 2, 3].map(learned));
 }
 
 /// Extreme slots and sizes in messages can't make a learner panic, send unbounded replies or store too much.
