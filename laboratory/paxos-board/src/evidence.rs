@@ -8,27 +8,35 @@ use paxos_process::NodeSet;
 use paxos_sim::{History, Invariant};
 
 use crate::{
-    Chosen, Evidence, Question,
+    Chosen, Evidence, Kind, Question,
     observer::{Decision, Decree, Observer, Proposal, Votes},
     phrases::{list_nodes, node_names},
 };
 
-/// States `invariant` in one sentence. `has_slots` is whether the protocol decides a value for each of several slots,
-/// and `promises_each_slot` is whether a promise covers only one slot.
-pub(crate) fn describe_invariant(invariant: Invariant, has_slots: bool, promises_each_slot: bool) -> String {
+/// States `invariant` in one sentence, in the protocol's own words. `promises_each_slot` is whether a promise covers
+/// only one slot.
+pub(crate) fn describe_invariant(invariant: Invariant, kind: &Kind, promises_each_slot: bool) -> String {
+    let has_slots = kind.has_slots();
+    let ballot = kind.ballot_noun();
     let scope = if has_slots { " in the same slot" } else { "" };
     match invariant {
         Invariant::Agreement => format!("No two different values are ever chosen{scope}."),
         Invariant::Validity if has_slots => "Every chosen value is a client's value or a no-op.".to_owned(),
         Invariant::Validity => "Every chosen value was proposed by a client.".to_owned(),
         Invariant::OnlyChosenIsLearned => "A node learns a value only if that value is chosen.".to_owned(),
+        Invariant::PromisesOnlyGrow if kind.is_raft() => {
+            "A node never votes or acknowledges an entry in a term lower than its earlier ones.".to_owned()
+        }
         Invariant::PromisesOnlyGrow => {
             let scope = if promises_each_slot { " in the same slot" } else { "" };
             format!("A node never promises or votes in a ballot lower than its earlier ones{scope}.")
         }
-        Invariant::OneValuePerBallot => format!("A ballot never proposes two different values{scope}."),
+        Invariant::OneValuePerBallot => format!("A {ballot} never proposes two different values{scope}."),
         Invariant::ChosenStaysChosen => {
-            format!("Once a value is chosen, every higher ballot proposes that value{scope}.")
+            format!("Once a value is chosen, every higher {ballot} proposes that value{scope}.")
+        }
+        Invariant::DurableBeforeVote if kind.is_raft() => {
+            "A node sends a vote or acknowledges an entry only once that would survive a restart.".to_owned()
         }
         Invariant::DurableBeforeVote => "A promise or vote is sent only once it would survive a restart.".to_owned(),
         Invariant::LogsArePrefixes => "Every node learns the log in order and without gaps.".to_owned(),
@@ -81,7 +89,7 @@ pub(crate) fn chosen_question<V: Decree>(observer: &Observer<V>, chosen: &[Chose
     let explanation = if !relevant_values.is_empty() {
         let sentences: String = relevant_values.iter().map(|(decision, _)| describe(decision) + ". ").collect();
         format!("{sentences}That is a quorum.")
-    } else if observer.kind.name == "raft" {
+    } else if observer.kind.is_raft() {
         format!("No leader has stored both {value} and an entry from its own term on a majority of the voters.")
     } else {
         format!("Only {}.", describe(&newest_vote))
@@ -145,7 +153,12 @@ pub(crate) fn violation_evidence<V: Decree>(
             ])
         }
         Invariant::DurableBeforeVote => {
-            let commitment = fact(format!("{violator_names} made a promise or cast a vote."));
+            let action = if observer.kind.is_raft() {
+                "cast a vote or acknowledged an entry"
+            } else {
+                "made a promise or cast a vote"
+            };
+            let commitment = fact(format!("{violator_names} {action}."));
             let position = observer.last_commitment_position(violators).unwrap_or(commitment.at);
             // The record may well be on disk, if the bug is in the code that reads it back.
             let not_durable = fact(format!("A restart of {violator_names} at that point would not have restored it."));

@@ -386,7 +386,7 @@ impl<V: Decree> Game<V> {
     /// Returns the status light of each checked invariant, and one for linearizability if the cluster has clients.
     fn invariant_lights(&self) -> Vec<Light> {
         let invariants = self.checked_invariants.iter().map(|invariant| {
-            (invariant.name(), describe_invariant(*invariant, self.kind.has_slots(), self.observer.promises_each_slot))
+            (invariant.name(), describe_invariant(*invariant, &self.kind, self.observer.promises_each_slot))
         });
         let definition = "Clients get the same responses as from a single store that executes one request at a time.";
         let linearizability = self.cluster.has_clients().then(|| (LINEARIZABLE, definition.to_owned()));

@@ -83,10 +83,20 @@ impl Kind {
         format!("{goal} You decide what happens, step by step.")
     }
 
+    /// Whether the page must use Raft's words. Raft has terms, and neither ballots nor promises.
+    pub(crate) fn is_raft(&self) -> bool {
+        self.name == "raft"
+    }
+
+    /// Returns the protocol's word for a ballot.
+    pub(crate) fn ballot_noun(&self) -> &'static str {
+        if self.is_raft() { "term" } else { "ballot" }
+    }
+
     /// Formats `ballot` as it appears in the protocol's messages. A Raft term is represented as a ballot without a
     /// node.
     pub(crate) fn format_ballot(&self, ballot: Ballot) -> String {
-        if self.name == "raft" { format!("t{}", ballot.round) } else { ballot.to_string() }
+        if self.is_raft() { format!("t{}", ballot.round) } else { ballot.to_string() }
     }
 
     /// Returns the invariants that apply to this protocol. Two apply only to logs, and two only to dependency graphs.

@@ -238,7 +238,8 @@ impl<V: Decree> Observer<V> {
                 self.opened_ballots.push((node, *ballot));
             }
             Fact::Promised { ballot, from: first_slot, votes } => {
-                self.on_commitment(node, *first_slot, *ballot, "promised");
+                let verb = if self.kind.is_raft() { "voted in" } else { "promised" };
+                self.on_commitment(node, *first_slot, *ballot, verb);
                 if !self.kind.has_slots() {
                     for (_, vote) in votes {
                         self.proposers.on_vote_reported(*ballot, node, vote.ballot, vote.value.to_string());
@@ -365,7 +366,8 @@ impl<V: Decree> Observer<V> {
 
     /// Records a vote and updates which proposals are chosen.
     fn on_vote(&mut self, node: NodeId, slot: Slot, ballot: Ballot, value: V) {
-        self.on_commitment(node, slot, ballot, "voted in");
+        let verb = if self.kind.is_raft() { "acknowledged an entry in" } else { "voted in" };
+        self.on_commitment(node, slot, ballot, verb);
         self.note(node, EventKind::Voted, Some(&value), Some(ballot));
 
         let proposal = Proposal { slot, ballot, value };

@@ -3,7 +3,7 @@
 use paxos_messages::Slot;
 use paxos_process::NodeSet;
 
-use crate::Record;
+use crate::{Kind, Record};
 
 /// Returns the names of `nodes`, in order.
 pub(crate) fn node_names(nodes: NodeSet) -> Vec<String> {
@@ -81,12 +81,13 @@ pub(crate) fn message_kind(text: &str) -> &str {
 }
 
 /// Describes what a message does, as a phrase that follows the sender's name.
-pub(crate) fn describe_message(text: &str) -> &'static str {
+pub(crate) fn describe_message(text: &str, protocol: &Kind) -> &'static str {
     match message_kind(text) {
         "Prepare" => "asks for a promise to refuse lower ballots",
         "Promise" => "promises to refuse lower ballots",
         "Accept" => "asks for a vote for this value",
         "Accepted" => "has voted for the proposal",
+        "Refused" if protocol.is_raft() => "refuses because it has reached a higher term",
         "Refused" => "refuses because it has promised a higher ballot",
         "Learn" => "reports a chosen value",
         "Heartbeat" if text.starts_with("Heartbeat known") => "reports which commands it has",

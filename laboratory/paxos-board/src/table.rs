@@ -93,7 +93,7 @@ impl Row<'_> {
     fn cell(&self, kind: &Kind, slot: Slot, recorded_value: Option<&str>) -> Cell {
         let vote = self.memory.vote_in(slot).map(|vote| {
             let value = vote.value.clone();
-            if kind.name == "raft"
+            if kind.is_raft()
                 && let Some(RaftEntry { term, record }) = raft_entries(&self.history.disk, slot, &vote.value).next()
             {
                 return Voted { value, ballot: format!("t{term}"), is_synced: record.synced };

@@ -50,15 +50,17 @@ const OUTAGE_LENGTH = {
     {
       text: "Which part will take longest?",
       picks: () => FAILOVER_STAGES,
-      correctPick(time) {
-        const durations = stageDurations(time);
-        if (!durations) return FAILOVER_STAGES.indexOf("the election");
-        return durations.indexOf(Math.max(...durations));
-      },
+      correctPick: (time) => FAILOVER_STAGES.indexOf(longestStage(time)),
     },
   ],
   endTime: (time) => time.outages[0]?.ended ?? FAILOVER_TIMEOUT_MS,
   outcome: describeFailover,
+  // With the settings that the lesson requires, a single election is always shorter than the wait for a timer.
+  explainException: (time) =>
+    longestStage(time) === "the election"
+      ? "The election took longest because it was repeated: another timeout started a new election before the " +
+        "service was back. A single election would have taken less time than noticing the crash."
+      : null,
   checkSettings({ timing }) {
     const twoRoundTrips = 4 * timing.delay;
     if (timing.timeout > twoRoundTrips) return null;
@@ -129,6 +131,15 @@ function stageDurations(time) {
   return [noticed - since, elected - noticed, ended - elected];
 }
 
+/**
+ * Returns the longest of the `FAILOVER_STAGES`. If the outage hasn't ended, that is the election.
+ * @param {Time} time
+ */
+function longestStage(time) {
+  const durations = stageDurations(time);
+  return durations ? FAILOVER_STAGES[durations.indexOf(Math.max(...durations))] : "the election";
+}
+
 /** @param {Time} time */
 function outageDuration(time) {
   return stageDurations(time)?.reduce((total, duration) => total + duration) ?? Infinity;
@@ -140,9 +151,11 @@ function describeFailover(time) {
   if (!durations) return "The service is still down, because no election had time to complete.";
 
   const [detection, election, command] = durations;
+  const [{ elections }] = time.outages;
+  const attempts = elections > 1 ? pluralise(elections, "election") : "the election";
   return (
     `The service was down for ${outageDuration(time)} ms: ${detection} ms until a timer expired, ` +
-    `${election} ms for the election, and ${command} ms for the next command.`
+    `${election} ms for ${attempts}, and ${command} ms for the next command.`
   );
 }
 

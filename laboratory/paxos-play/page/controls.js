@@ -1,7 +1,7 @@
 // Builds the panels whose buttons act on a node, a message or a link. Each button runs a script command.
 
 import { classNames, el, pluralise } from "./dom.js";
-import { cutLinks, describeNode, holdKey, isNodeUp, linkOf } from "./view.js";
+import { cutLinks, describeNode, holdKey, isNodeUp, linkOf, promisedLabel } from "./view.js";
 
 /** @import { Child } from "./dom.js" */
 /** @import { Action, Envelope, Member, NodeRequest, View } from "./types.js" */
@@ -136,7 +136,7 @@ export function collapsible(key, summary, ...content) {
  */
 function nodePanel(node, view, context) {
   const { name } = node;
-  const status = `${describeNode(node)}. Promised: ${listLatest(node.promised)}.`;
+  const status = `${describeNode(node)}. ${promisedLabel(view)}: ${listLatest(node.promised)}.`;
   const actionButtons = node.actions.map((action) => nodeActionButton(name, action, context));
 
   const offersLinks = view.time !== null && context.isOffered("cut");

@@ -3,6 +3,8 @@
 // A goal is an ordered list of conditions on the run's events. The page shows the same list as a checklist, so the
 // student can see everything that is checked.
 
+import { isProposing } from "./view.js";
+
 /** @import { Answer, RunEvent, View } from "./types.js" */
 
 /**
@@ -117,12 +119,13 @@ function possibleMove(command, condition, { nodes, client }) {
   const node = nodes.find((candidate) => candidate.name === name);
   if (!node?.up) return `restart ${name}`;
 
-  const isProposing = node.actions.some((action) => action.command === `fire ${name} Retry`);
-  if (verb === "fire") return isProposing && `fire ${name}'s Retry timer`;
+  if (verb === "fire") return isProposing(node) && `fire ${name}'s Retry timer`;
   if (verb === "crash" && condition.isCrash) return `${command}, as the goal requires`;
   if (verb === "crash") return client || !node.learned.length ? command : `${command}, so that it forgets the result`;
   if (request === "campaign") return node.leads === null && `ask ${name} to lead`;
 
-  const isReady = client ? node.leads !== null && !node.is_taking_over : !isProposing && node.learned.length === 0;
+  const isReady = client
+    ? node.leads !== null && !node.is_taking_over
+    : !isProposing(node) && node.learned.length === 0;
   return isReady && `ask ${name} to propose ${value}`;
 }

@@ -67,6 +67,7 @@ import { PARTITION_LESSON } from "./partition-lesson.js";
  * @property {Prediction[]} predictions
  * @property {(time: Time) => number} endTime When the clock stops.
  * @property {(time: Time, view: View) => string} outcome
+ * @property {(time: Time) => string | null} [explainException] Replaces the rule if it doesn't explain this run.
  * @property {(time: Time) => string | null} checkSettings Suggests other settings, unless these have shown the rule.
  */
 

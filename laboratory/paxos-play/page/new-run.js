@@ -2,6 +2,7 @@
 // header of a new script.
 
 import { el, setChildren } from "./dom.js";
+import { isRaft } from "./view.js";
 
 /** @import { Catalogue, Rule } from "./types.js" */
 
@@ -14,6 +15,9 @@ const NODE_COUNTS = ["3", "4", "5", "6", "7"];
 // The indices of the options in the "Members" menu.
 const FIXED_MEMBERS = 0;
 const CHANGING_MEMBERS = 1;
+
+/** The index of the flexible quorums in the "Quorums" menu. */
+const FLEXIBLE_QUORUMS = 1;
 
 /**
  * @param {HTMLDialogElement} dialog
@@ -80,10 +84,7 @@ function createFields(protocols) {
     protocol: el("select", { name: "protocol" }, protocolOptions),
     bug: el("select", { name: "mutant" }),
     nodes: el("select", { name: "nodes" }, nodeOptions),
-    quorums: el("select", { name: "quorums" }, [
-      option("", "majorities"),
-      option("flexible", "flexible: all but one node must promise, and two must vote"),
-    ]),
+    quorums: el("select", { name: "quorums" }, [option("", "majorities"), option("flexible", "flexible")]),
     members: el("select", { name: "members" }, [
       option("", "are fixed"),
       option("", "can change: n1, n2 and n3 start as voters, and the others are spares"),
@@ -118,6 +119,10 @@ function adaptToProtocol(fields, bugs) {
     ),
     el("optgroup", { label: "Stored runs: incorrect solutions to labs 7 to 12" }, labBugs.map(bugOption)),
   );
+
+  fields.quorums.options[FLEXIBLE_QUORUMS].text = isRaft(protocol)
+    ? "flexible: all but one node must vote, and two must store an entry"
+    : "flexible: all but one node must promise, and two must vote";
 
   // Fast Paxos and EPaxos have their own quorums.
   fields.quorums.disabled = protocol.endsWith("fast") || protocol === "epaxos";

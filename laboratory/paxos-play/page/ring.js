@@ -5,7 +5,7 @@ import { renderBackground } from "./background.js";
 import { byId, classNames, el, prefersReducedMotion, setChildren, svgEl } from "./dom.js";
 import { envelopeIcon, fitPiles, groupIntoPiles, pileButton } from "./envelopes.js";
 import { computeLayout, positionStyle } from "./layout.js";
-import { actsOn, cutLinks, describeNode, isLeader, linkOf } from "./view.js";
+import { actsOn, cutLinks, describeNode, isLeader, linkOf, promisedLabel } from "./view.js";
 
 /** @import { ControlContext } from "./controls.js" */
 /** @import { Pile } from "./envelopes.js" */
@@ -95,7 +95,7 @@ function nodeButton(node, position, view, context, quorum) {
       type: "button",
       class: className,
       style: positionStyle(position),
-      title: promised ? `Promised: ${promised}` : false,
+      title: promised ? `${promisedLabel(view)}: ${promised}` : false,
       "data-key": name,
       "aria-label": `Node ${name}, ${describeNode(node)}`,
       "aria-expanded": String(context.selected === name),

@@ -7,7 +7,7 @@
 import { byId, classNames, el, pluralise, setChildren } from "./dom.js";
 import { clamp } from "./layout.js";
 import { abbreviate, colourStyle } from "./values.js";
-import { allInvariantsHold, isLeader } from "./view.js";
+import { allInvariantsHold, isLeader, isRaft } from "./view.js";
 
 /** @import { Cell, Column, Member, View } from "./types.js" */
 
@@ -216,16 +216,15 @@ function votersFooter(columns) {
  * @param {boolean} revealsChosen
  */
 function renderLegend(view, revealsChosen) {
-  const isRaft = view.protocol.endsWith("raft");
   const omittedCount = view.table?.earlier ?? 0;
   /** @param {string} selector */
   const tableHas = (selector) => byId("slots").querySelector(selector) !== null;
 
   setChildren(
     byId("legend"),
-    legendEntry("vote", isRaft ? "stored" : "voted"),
+    legendEntry("vote", isRaft(view.protocol) ? "stored" : "voted"),
     revealsChosen && view.chosen && legendEntry("vote chosen", "chosen"),
-    legendEntry("learned", isRaft ? "known to be committed" : "learned"),
+    legendEntry("learned", isRaft(view.protocol) ? "known to be committed" : "learned"),
     tableHas(".unsafe") && legendEntry("vote unsafe", "not on disk yet"),
     tableHas(".gap") && legendEntry("gap", "gap in this node's log"),
     tableHas(".open") && el("span", { class: "open" }, "? voters can still change"),

@@ -1,7 +1,7 @@
 // The goals of the tasks in `basic-lessons.js`. `goals.js` documents the fields, and `tests/goals.mjs` compares each
 // goal with an independent statement of it.
 
-import { isLeader } from "./view.js";
+import { isLeader, isProposing } from "./view.js";
 
 /** @import { Condition, Goal } from "./goals.js" */
 /** @import { Envelope, RunEvent, View } from "./types.js" */
@@ -40,7 +40,9 @@ const VALUE_SURVIVES = {
     },
     {
       ...N1_CRASHES,
-      obstacle: (view) => isIdle(view) && blueIsStranded(view, [N1_PROPOSES, "fire n1 Retry"]),
+      // A restart ends n1's attempt, whatever messages are still in flight.
+      obstacle: (view) =>
+        (isIdle(view) || !isProposing(view.nodes[0])) && blueIsStranded(view, [N1_PROPOSES, "fire n1 Retry"]),
       remark: explainIgnoredRequest,
     },
     {
@@ -220,9 +222,19 @@ function explainIgnoredRequest(past) {
   if (!request) return false;
 
   const { node, value } = request;
-  return isRivalRequest(request, past)
-    ? `${node} was asked to propose ${value} too early. Only a request after n1's crash counts.`
-    : `${node} already knew blue when it was asked to propose ${value}, so that request doesn't count.`;
+  if (!isRivalRequest(request, past)) {
+    return `${node} already knew blue when it was asked to propose ${value}, so that request doesn't count.`;
+  }
+
+  const followsCrash = eventsOf(past.slice(0, past.indexOf(request)), "crashed", "n1").length > 0;
+  if (!followsCrash) return `${node} was asked to propose ${value} too early. Only a request after n1's crash counts.`;
+
+  // A request after a crash fails to count only if n1 has restarted, whether before the request or after it.
+  const isDown = eventsOf(past, "crashed", "n1").length > eventsOf(past, "restarted", "n1").length;
+  const remedy = isDown
+    ? "Only a request after n1's latest crash counts."
+    : "Let n1 crash again once another node has voted for blue, and then make a new request.";
+  return `n1 didn't stay down, so asking ${node} to propose ${value} doesn't count. ${remedy}`;
 }
 
 /** @param {View} view */

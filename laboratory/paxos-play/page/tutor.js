@@ -371,14 +371,15 @@ export class Tutor {
     const isCorrect = results.every(Boolean);
     const outcome = trial.outcome(time, view);
     const advice = trial.checkSettings(time);
+    const explanation = trial.explainException?.(time) ?? trial.rule;
     const retry = button(isCorrect ? "Try other settings" : "Predict again", () => this.startLesson(trial, { timing }));
 
     if (!isCorrect) {
-      showBanner([`✗ ${grading}`, outcome, advice ?? trial.rule], [retry], "wrong");
+      showBanner([`✗ ${grading}`, outcome, advice ?? explanation], [retry], "wrong");
     } else if (advice !== null) {
       showBanner([grading, outcome, advice], [retry], "safe");
     } else {
-      this.showSuccess(trial, [outcome, trial.rule], [retry]);
+      this.showSuccess(trial, [outcome, explanation], [retry]);
     }
   }
 }

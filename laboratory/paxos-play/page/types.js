@@ -249,7 +249,12 @@
 
 /**
  * A period in which no client gets a response.
- * @typedef {{ since: number, noticed: number | null, elected: number | null, ended: number | null }} Outage
+ * @typedef {object} Outage
+ * @property {number} since
+ * @property {number | null} noticed
+ * @property {number | null} elected
+ * @property {number} elections How many elections had started during the outage by the time `elected`.
+ * @property {number | null} ended
  */
 
 /**

@@ -4,6 +4,22 @@
 
 /** @import { Envelope, Member, View } from "./types.js" */
 
+/**
+ * Whether the page must use Raft's words. Raft has terms, and neither ballots nor promises.
+ * @param {string} protocol
+ */
+export function isRaft(protocol) {
+  return protocol.endsWith("raft");
+}
+
+/**
+ * Returns the label for a node's `promised` field, which holds the current term in Raft.
+ * @param {View} view
+ */
+export function promisedLabel(view) {
+  return isRaft(view.protocol) ? "Term" : "Promised";
+}
+
 /** @param {View} view */
 export function nodeNames(view) {
   return view.nodes.map((node) => node.name);
@@ -23,6 +39,14 @@ export function isNodeUp(view, name) {
  */
 export function isLeader(node) {
   return node.up && node.leads !== null;
+}
+
+/**
+ * Whether the node's single-decree proposer is working on a request.
+ * @param {Member} node
+ */
+export function isProposing({ name, actions }) {
+  return actions.some(({ command }) => command === `fire ${name} Retry`);
 }
 
 /**

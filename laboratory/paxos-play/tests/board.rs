@@ -12,6 +12,8 @@ mod evidence;
 mod lab;
 #[path = "board/log.rs"]
 mod log;
+#[path = "board/raft_words.rs"]
+mod raft_words;
 #[path = "board/reasons.rs"]
 mod reasons;
 #[path = "board/splits.rs"]

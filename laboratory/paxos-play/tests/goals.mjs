@@ -12,8 +12,8 @@ import { advise, measureProgress } from "../page/goals.js";
 import { LESSONS, commandsOf, lessonNumber } from "../page/lessons.js";
 import { checkAdvice, expectedVerdict, seededRandom } from "./statements.mjs";
 
-/** @import { Task } from "../page/lessons.js" */
-/** @import { View } from "../page/types.js" */
+/** @import { Task, Trial } from "../page/lessons.js" */
+/** @import { Timing, View } from "../page/types.js" */
 /** @import { Step } from "./statements.mjs" */
 
 /** Each run costs a request to the unoptimised program, so only the long checks make thousands for every task. */
@@ -255,7 +255,11 @@ for (const [number, commands, expected] of [
 
 const ASKS_TOO_EARLY = `${N1_ASKS_FOR_VOTES}; deliver n1 n2 Accept; request n3 propose green`;
 const TOO_EARLY = /^n3 was asked to propose green too early\. Only a request after n1's crash counts\./;
+const N1_RESTARTS = "request n1 propose blue; crash n1; request n3 propose green; restart n1";
 for (const [number, commands, expected] of [
+  [2, N1_RESTARTS, /^n1 didn't stay down, so asking n3 .* Let n1 crash again .* You can ask n1 to propose blue\.$/],
+  [2, `${N1_RESTARTS}; crash n1`, /^n1 didn't stay down, .* after n1's latest crash counts\..* You can restart n1\.$/],
+  [2, "request n1 propose blue; crash n1; restart n1; request n3 propose green", /^n1 didn't stay down, /],
   [2, "request n1 propose blue; stabilize", /You can crash n1, as the goal requires\.$/],
   [2, "request n1 propose blue; stabilize; crash n1", /You can crash n2, so that it forgets the result\.$/],
   [2, ASKS_TOO_EARLY, TOO_EARLY],
@@ -280,6 +284,35 @@ test("the lessons about failure detection require exactly the settings that thei
       assert.deepEqual([accepts(16), accepts(17)], [timeout > 4 * delay, timeout < 2 * delay], `${timeout}, ${delay}`);
     }
   }
+});
+
+test("lesson 16 explains the part that it marks as the longest, with all the settings that it accepts", async () => {
+  const trial = LESSONS[15];
+  const longestStages = new Set();
+
+  for (const delay of [5, 10, 20, 35, 60, 100]) {
+    const timeouts = [4 * delay + 1, 5 * delay, 150, 300, 500].filter((timeout) => timeout > 4 * delay);
+    for (const timeout of timeouts) {
+      const time = await measure(trial, { timeout, delay });
+      const { picks, correctPick } = trial.predictions[1];
+      const longest = picks()[correctPick(time)];
+      const verdict = `${trial.outcome(time)} ${trial.explainException?.(time) ?? trial.rule}`;
+      const context = `${timeout} ms, ${delay} ms, ${longest}: ${verdict}`;
+      longestStages.add(longest);
+
+      const [{ since, noticed, elected }] = time.outages;
+      const elections = time.moments.filter(({ text, at }) => / starts .*election/.test(text) && at <= elected).length;
+      assert.ok(verdict.includes(elections > 1 ? `for ${elections} elections,` : "for the election,"), context);
+      assert.equal(verdict.includes("must wait for a timeout"), longest === "noticing the crash", context);
+      assert.equal(verdict.includes("it was repeated"), longest === "the election", context);
+
+      // The first winner needs only a single election.
+      const firstWin = time.moments.find(({ text, at }) => text.includes("becomes the leader") && at > since).at;
+      if (longest === "the election") assert.ok(elections > 1 && firstWin - noticed < noticed - since, context);
+    }
+  }
+
+  assert.deepEqual([...longestStages].sort(), ["noticing the crash", "the election"]);
 });
 
 // ---- Verdicts ----
@@ -318,7 +351,28 @@ function canArise({ needs }, run) {
  */
 function advisedMove(task, run) {
   const { view, guide } = run.at(-1);
-  return checkAdvice(task, adviceOf(task, run), view, guide.next !== null);
+  const advice = adviceOf(task, run);
+  checkRemarkOnRequest(advice, run);
+  return checkAdvice(task, advice, view, guide.next !== null);
+}
+
+/**
+ * Compares the reason why a request doesn't count in lesson 2 with the order of the student's commands.
+ * @param {string} advice
+ * @param {Step[]} run
+ */
+function checkRemarkOnRequest(advice, run) {
+  const commands = run.map(({ command }) => command);
+  const request = commands.findLastIndex((command) => /^request n[23] propose (?!blue)/.test(command));
+  const followsCrash = commands.slice(0, request).includes("crash n1");
+  const isN1Up = run.at(-1).view.nodes[0].up;
+  const context = `${commands.join("\n")}\n${advice}`;
+
+  if (advice.includes("too early")) assert.ok(!followsCrash, context);
+  if (advice.includes("didn't stay down")) {
+    assert.ok(followsCrash && run.slice(request).some(({ view }) => view.nodes[0].up), context);
+    assert.match(advice, isN1Up ? /Let n1 crash again/ : /latest crash/, context);
+  }
 }
 
 /**
@@ -394,9 +448,7 @@ async function play(task, commands) {
  */
 async function extend(task, run, command) {
   const script = `${scriptOf(task, run)}${command}\n`;
-  const sent = request(`${url}ask`, { method: "POST" }).end(JSON.stringify({ show: { script, held: [] } }));
-  const [response] = await once(sent, "response");
-  const { view, guide, problem } = await json(response);
+  const { view, guide, problem } = await ask({ show: { script, held: [] } });
 
   assert.equal(problem, null, script);
   return [...run, { command, guide, view: { ...view, drawing: "" } }];
@@ -408,4 +460,27 @@ async function extend(task, run, command) {
  */
 function scriptOf(task, run) {
   return task.script + run.map(({ command }) => `${command}\n`).join("");
+}
+
+/**
+ * Runs the clock until the end of a trial, and returns what it has measured.
+ * @param {Trial} trial
+ * @param {Timing} timing
+ */
+async function measure(trial, timing) {
+  const window = 1;
+  let { at, view } = await ask({ show: { script: trial.script, held: [], window } });
+
+  for (let due = 0; due <= trial.endTime(view.time);) {
+    const tick = { at, recorded: [], until: due + timing.delay, timing, held: [] };
+    ({ at, view, due } = await ask({ tick: { tick, window } }));
+  }
+  return view.time;
+}
+
+/** @param {object} body */
+async function ask(body) {
+  const sent = request(`${url}ask`, { method: "POST" }).end(JSON.stringify(body));
+  const [response] = await once(sent, "response");
+  return json(response);
 }

@@ -98,6 +98,34 @@ testScript("the evidence against R4 cites the slot and terms in the table", muta
 });
 
 testScript(
+  "a Raft run has terms instead of ballots and promises",
+  `protocol raft\nnodes 3\ndisk at-once\nloopback at-once
+request n1 campaign
+request n2 campaign
+request n2 campaign
+deliver n2 n3 RequestVote t2
+deliver n1 n3 RequestVote
+`,
+  5,
+  async (page) => {
+    await page.click("Envelope from n3 to n1: Refused for t2");
+    assert.match(await page.value(textOf("#selected")), /n3 refuses because it has reached a higher term/);
+
+    await page.click("Node n1, running");
+    assert.match(await page.value(textOf("#selected h2")), /Term: t1\.$/);
+    assert.equal(await page.value(`document.querySelector("#ring .node").title`), "Term: t1");
+
+    await page.click("New run…");
+    await page.value(`{
+      const menu = document.querySelector("dialog [name=protocol]");
+      menu.value = "raft";
+      menu.dispatchEvent(new Event("change"));
+    }`);
+    assert.match(await page.value(textOf("dialog [name=quorums]")), /must vote, and two must store an entry$/);
+  },
+);
+
+testScript(
   "a replaced Raft leader catches up within a few heartbeats of the heal",
   PRESETS.find(({ name }) => name === "Raft, 3 nodes")?.script ?? "",
   3,

@@ -1597,6 +1597,24 @@ testPage(
 );
 
 testPage(
+  "lesson 16 blames a second election if that outlasts the wait for a timer",
+  "#lesson-16",
+  async (page) => {
+    await page.until(`"unseen" in document.body.dataset`);
+    await dragSlider(page, "delay", 35);
+    await speedUpClock(page);
+    for (const pick of ["150 to 545 ms", "noticing the crash"]) await page.click(pick);
+    await passUntil(page, `/Your prediction/.test(${goal})`);
+
+    const verdict = await page.value(goal);
+    assert.match(verdict, /“noticing the crash” was wrong\..* for 2 elections,.* longest because it was repeated/);
+    assert.doesNotMatch(verdict, /must wait for a timeout/);
+    await screenshot(page, "lesson-16-second-election");
+  },
+  { hasFrames: true },
+);
+
+testPage(
   "in a translation, the running clock leaves the text of its buttons alone",
   "",
   async (page) => {

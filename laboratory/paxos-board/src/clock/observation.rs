@@ -20,6 +20,8 @@ pub(crate) struct Observation<'a> {
     pub(crate) moved_messages: &'a [Moved],
     /// The ballots for which a node requested promises during this command, each with that node.
     pub(crate) opened_ballots: Vec<(NodeId, String)>,
+    /// The protocol's word for a ballot.
+    pub(crate) ballot_noun: &'static str,
     pub(crate) is_leader_based: bool,
     /// Whether simulated clients send commands to the cluster.
     pub(crate) has_client: bool,

@@ -46,7 +46,11 @@ impl Status {
         }
 
         if let Some(reason) = explain_missing_quorum(connectivity) {
-            let consequence = if observation.has_client { "The service is down" } else { "No new ballot can succeed" };
+            let consequence = if observation.has_client {
+                "The service is down".to_owned()
+            } else {
+                format!("No new {} can succeed", observation.ballot_noun)
+            };
             return Self {
                 cause: Some(OutageCause::NoQuorum),
                 text: format!("{consequence} because {reason}. {}", suggest_repair(connectivity)),

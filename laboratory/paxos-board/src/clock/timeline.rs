@@ -31,6 +31,8 @@ pub(crate) struct Timeline {
     pub(super) election_count: usize,
     /// The number of [needless elections](crate::Time::needless).
     pub(super) needless_count: usize,
+    /// The value of `election_count` when the latest outage started.
+    elections_before_outage: usize,
     /// The value of `needless_count` when the latest outage started.
     needless_before_outage: usize,
     /// The cluster's state after the last observed command. While a new command is being observed, this is still the
@@ -182,7 +184,11 @@ impl Timeline {
             // This text omits the ballot, so that repeated attempts merge into one moment.
             None if !connectivity.is_quorum(connectivity.reachable_from(*node)) => (
                 "election",
-                format!("{node} starts a new ballot but can't get replies from a {}.", connectivity.quorum_noun()),
+                format!(
+                    "{node} starts a new {} but can't get replies from a {}.",
+                    observation.ballot_noun,
+                    connectivity.quorum_noun()
+                ),
             ),
             None if observation.is_leader_based => ("election", format!("{node} starts an election in {ballot}.")),
             None => ("election", format!("{node} starts ballot {ballot}.")),
@@ -205,8 +211,10 @@ impl Timeline {
         for leader in leaders.iter().filter(|leader| is_new(leader)) {
             self.last_candidate = Some(leader.node);
             self.has_candidate_won = true;
+            let elections = self.election_count - self.elections_before_outage;
             if let Some(ongoing) = self.ongoing_outage() {
                 ongoing.elected = Some(observation.time);
+                ongoing.elections = elections;
             }
 
             let text = format!("{} becomes the leader in {}.", leader.node, leader.ballot_text);
@@ -378,8 +386,11 @@ impl Timeline {
     /// Starts an outage at `start_time`, unless one is already ongoing.
     fn start_outage(&mut self, start_time: u32) {
         if self.ongoing_outage().is_none() {
+            self.elections_before_outage = self.election_count;
             self.needless_before_outage = self.needless_count;
-            push_bounded(&mut self.outages, Outage { since: start_time, noticed: None, elected: None, ended: None });
+
+            let outage = Outage { since: start_time, noticed: None, elected: None, elections: 0, ended: None };
+            push_bounded(&mut self.outages, outage);
         }
     }
 }

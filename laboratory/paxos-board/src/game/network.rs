@@ -38,7 +38,7 @@ impl<V: Decree> Game<V> {
             let text = packet.message;
             let description = narrator
                 .and_then(|narrator| narrator.describe_message(&text))
-                .unwrap_or_else(|| describe_message(&text).to_owned());
+                .unwrap_or_else(|| describe_message(&text, &self.kind).to_owned());
 
             envelopes.push(Envelope {
                 from: packet.from.to_string(),

@@ -130,12 +130,12 @@ impl<V: Decree> Game<V> {
             reasons: narrator.map_or(&[], |narrator| &narrator.reasons),
             moved_messages: &self.observer.moved_messages,
             opened_ballots: opened_ballots.collect(),
+            ballot_noun: self.kind.ballot_noun(),
             is_leader_based: self.kind.has_leader(),
             has_client: narrator.is_some(),
             is_correct: narrator.is_some_and(|narrator| narrator.is_correct),
             lagging_nodes: self.lagging_nodes(),
-            backs_off_while_unreachable: self.kind.name == "raft"
-                && narrator.is_some_and(|narrator| !narrator.has_receipts),
+            backs_off_while_unreachable: self.kind.is_raft() && narrator.is_some_and(|narrator| !narrator.has_receipts),
             state: self.cluster_state(),
         }
     }

@@ -23,7 +23,7 @@ impl Narrator {
         quorum: NodeSet,
         voters: &SlotVoters,
     ) -> Option<String> {
-        if self.kind.name == "raft" {
+        if self.kind.is_raft() {
             return self.explain_raft_append(node, slot, proposal, quorum);
         }
 
@@ -121,7 +121,7 @@ impl Narrator {
 
                 let refused_ballot = self.kind.format_ballot(refused_ballot);
                 let promised_ballot = self.kind.format_ballot(promised_ballot);
-                let verb = if self.kind.name == "raft" { "reached" } else { "promised" };
+                let verb = if self.kind.is_raft() { "reached" } else { "promised" };
                 let kind = request.kind();
                 let rule = if kind == "Accept" {
                     self.if_correct(" A promise covers all slots, even unused ones.")
@@ -175,7 +175,7 @@ impl Narrator {
     pub(super) fn can_learn_from_mark(&self, node: NodeId, slot: Slot, value: &str) -> bool {
         let Some((_, ballot)) = self.mark_above(node, slot) else { return false };
         let vote = self.last_votes.get(&(node, slot));
-        self.kind.name == "raft" || vote.is_some_and(|vote| vote.value == value && vote.ballot == ballot)
+        self.kind.is_raft() || vote.is_some_and(|vote| vote.value == value && vote.ballot == ballot)
     }
 
     /// Explains in one sentence all the slots that `node` has [learned from the mark](Self::can_learn_from_mark) in the
@@ -189,7 +189,7 @@ impl Narrator {
         let values = join_list(&learned.iter().map(|(_, value)| value.clone()).collect::<Vec<_>>(), "and");
 
         let so = self.connective();
-        Some(if self.kind.name == "raft" {
+        Some(if self.kind.is_raft() {
             format!("{report}, {so} {node} learns what it has stored in {slots}: {values}.")
         } else {
             format!("{report}. {node} voted in {slots} in the same ballot ({ballot}), {so} it learns {values}.")
@@ -210,7 +210,7 @@ impl Narrator {
     /// rejection has only one possible cause.
     pub(super) fn explain_busy(&self, node: NodeId, voters: &SlotVoters) -> Option<String> {
         let leader = self.nodes.get(&node)?;
-        if !leader.is_serving || !self.is_correct || self.kind.name == "raft" {
+        if !leader.is_serving || !self.is_correct || self.kind.is_raft() {
             return None;
         }
 

@@ -32,7 +32,7 @@ impl<V: Decree> Observer<V> {
             return;
         }
 
-        let (verb, noun) = if self.kind.name == "raft" { ("stored", "copies") } else { ("voted for", "votes") };
+        let (verb, noun) = if self.kind.is_raft() { ("stored", "copies") } else { ("voted for", "votes") };
         narrator.reasons.push(format!(
             "{voter_names} had {verb} {losing_value} in {slot}, but there were {TOO_FEW_TEXT} {noun} to choose it. \
              {node} now learns that {value} is chosen in that slot."

@@ -70,7 +70,7 @@ impl<V: Decree> Observer<V> {
 
     /// Says that `voters` voted for `proposal`, as a sentence without a full stop.
     pub(crate) fn describe_votes(&self, proposal: &Proposal<V>, voters: NodeSet) -> String {
-        let verb = if self.kind.name == "raft" { "stored" } else { "voted for" };
+        let verb = if self.kind.is_raft() { "stored" } else { "voted for" };
         let text = format!("{} {verb} {}", list_nodes(voters), self.describe_proposal(proposal, voters));
         if self.is_older_entry(proposal, voters) {
             return format!("{text} and a later entry from {}", self.kind.format_ballot(proposal.ballot));
@@ -84,7 +84,7 @@ impl<V: Decree> Observer<V> {
         let Proposal { slot, ballot, value } = proposal;
         let place = self.slot_suffix(*slot);
 
-        if self.kind.name == "raft" {
+        if self.kind.is_raft() {
             let terms: Vec<String> = self.entry_terms(proposal, nodes).iter().map(|term| format!("t{term}")).collect();
             format!("{value}{place} (term {})", join_list(&terms, "or"))
         } else if self.kind.has_slots() {
@@ -96,7 +96,7 @@ impl<V: Decree> Observer<V> {
 
     /// Whether `proposal` is a Raft entry from before the term in which `nodes` proposed it or voted for it.
     fn is_older_entry(&self, proposal: &Proposal<V>, nodes: NodeSet) -> bool {
-        self.kind.name == "raft" && !self.entry_terms(proposal, nodes).contains(&proposal.ballot.round)
+        self.kind.is_raft() && !self.entry_terms(proposal, nodes).contains(&proposal.ballot.round)
     }
 
     /// Returns the term of the Raft entry that `nodes` had when they proposed or voted for `proposal`. There are

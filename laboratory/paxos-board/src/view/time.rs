@@ -103,6 +103,8 @@ pub struct Outage {
     pub noticed: Option<u32>,
     /// When a leader was last elected during the outage.
     pub elected: Option<u32>,
+    /// How many elections had started during the outage when that leader was elected.
+    pub elections: usize,
     /// When a client next received a response, which ended the outage.
     pub ended: Option<u32>,
 }

@@ -109,7 +109,7 @@ fn a_crashed_leader_is_replaced_and_the_client_continues() {
             run.apply("crash n1");
             run.wait(1_200);
 
-            let [Outage { since, noticed: Some(noticed), elected: Some(elected), ended: Some(ended) }, ..] =
+            let [Outage { since, noticed: Some(noticed), elected: Some(elected), ended: Some(ended), .. }, ..] =
                 run.clock().outages[..]
             else {
                 panic!("{:?}\n{}", run.clock().outages, run.timeline());
