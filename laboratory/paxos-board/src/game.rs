@@ -257,7 +257,7 @@ impl<V: Decree> Game<V> {
             table: Some(self.table_view(limit)),
             client: self.client_view(limit),
             reasons: self.observer.narrator.as_ref().map(|narrator| narrator.reasons.clone()).unwrap_or_default(),
-            summary: summarise_effects(&self.effects),
+            summary: summarise_effects(&self.effects, &self.kind),
             messages: self.envelopes(),
             links: self.link_actions(),
             sides: self.side_views(),

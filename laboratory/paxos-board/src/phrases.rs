@@ -52,16 +52,20 @@ pub(crate) fn display_text(text: &str) -> String {
 
 /// Selects and rewords the effects that the page shows as text. A long list is reduced to its violations and outputs,
 /// if it has any.
-pub(crate) fn summarise_effects(effects: &[String]) -> Vec<String> {
+pub(crate) fn summarise_effects(effects: &[String], protocol: &Kind) -> Vec<String> {
     let is_result = |effect: &String| effect.starts_with("violates") || effect.starts_with("output");
     let is_long = effects.len() > MAX_UNABRIDGED_EFFECTS && effects.iter().any(is_result);
 
-    effects.iter().filter(|effect| !is_long || is_result(effect)).map(|effect| reword_effect(effect)).collect()
+    effects
+        .iter()
+        .filter(|effect| !is_long || is_result(effect))
+        .map(|effect| reword_effect(effect, protocol))
+        .collect()
 }
 
 /// Rewords one effect. Its first word is a label, which the page turns into a colour, so the remaining words must tell
 /// the student what happened.
-fn reword_effect(effect: &str) -> String {
+fn reword_effect(effect: &str, protocol: &Kind) -> String {
     // A newly elected node that is still taking over also rejects requests with "no leader is known", so drop that
     // phrase. The list of client calls shows the real reason.
     let effect = display_text(effect.trim_end_matches(": no leader is known"));
@@ -70,6 +74,7 @@ fn reword_effect(effect: &str) -> String {
         Some(("lost", message)) => format!("lost this message is lost: {message}"),
         Some(("cut", link)) => format!("cut the link {link} is cut"),
         Some(("heal", link)) => format!("heal the link {link} works again"),
+        Some(("restart", _)) if protocol.is_raft() => effect.replace("remembers no promise", "remembers no term"),
         _ => effect,
     }
 }

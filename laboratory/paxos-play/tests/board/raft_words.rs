@@ -19,7 +19,10 @@ fn a_raft_run_mentions_neither_ballots_nor_promises() {
         collect_sentences(&show_final_position(&script), &mut sentences);
     }
 
-    // Random moves cause refusals, lose disks and leave nodes without a quorum, and the clock comments on them.
+    // This node restarts before it has a term.
+    collect_sentences(&show_final_position("protocol raft\nnodes 3\ncrash n1\nrestart n1\n"), &mut sentences);
+
+    // Random moves cause refusals and leave nodes without a quorum, and the clock comments on them.
     for protocol in ["raft", "kv-raft"] {
         for seed in 0..10 {
             let mut run = ClockedRun::with_leader(protocol, 3);
@@ -49,7 +52,8 @@ fn collect_sentences(answer: &Answer, sentences: &mut BTreeSet<String>) {
     collect_strings(&serde_json::to_value(&answer.view).expect("JSON"), sentences);
 }
 
-/// Collects every string in `value`, except for the field names, which the student doesn't see.
+/// Collects every string in `value`, except for what the student doesn't see: the field names, and the `effects`, for
+/// which the page shows their `summary`.
 fn collect_strings(value: &Value, strings: &mut BTreeSet<String>) {
     match value {
         Value::String(text) => strings.extend(text.lines().map(str::to_owned)),
@@ -59,7 +63,7 @@ fn collect_strings(value: &Value, strings: &mut BTreeSet<String>) {
             }
         }
         Value::Object(fields) => {
-            for field in fields.values() {
+            for (_, field) in fields.iter().filter(|(name, _)| *name != "effects") {
                 collect_strings(field, strings);
             }
         }
