@@ -100,7 +100,7 @@ pub use choice::{Choice, ChoiceOf};
 pub use diagram::Diagram;
 pub use golden::golden;
 pub use invariants::{History, Invariant};
-pub use minimise::{Minimised, minimise, minimise_within};
+pub use minimise::{Minimised, minimise, minimise_in, minimise_within};
 pub use paxos_messages::{Tunable, Tuning};
 #[cfg(feature = "random")]
 pub use paxos_run::Recorder;

@@ -66,23 +66,35 @@ pub fn minimise_within<P: Observed + Clone + Hash>(
     should_continue: &mut dyn FnMut(usize) -> bool,
 ) -> Minimised<ChoiceOf<P>> {
     let mut minimiser = Minimiser::new(initial, invariant, path, budget, should_continue);
-    // Alternate between the two ways of matching messages until neither shortens the run.
-    loop {
-        let previous_len = minimiser.shortest_run.len();
-        minimiser.shrink(Matching::Similar);
-        minimiser.shrink(Matching::Exact);
-        if minimiser.is_stopped || minimiser.shortest_run.len() == previous_len {
-            break;
-        }
-    }
-
+    minimiser.shrink_with_both_matchings();
     Minimised { is_least: !minimiser.is_stopped, path: minimiser.into_path() }
+}
+
+/// Replays `path`, which is a run from `original`, in `initial`, and minimises it if it fails there too. To fail, it
+/// must violate `invariant`, or end in a panic if that is `None`. The two worlds may be the same, or `initial` may be
+/// simpler, for example with disks that need no syncs.
+///
+/// This is for the workspace's own tools.
+#[doc(hidden)]
+#[inline(never)]
+pub fn minimise_in<P: Observed + Clone + Hash>(
+    initial: &World<P>,
+    invariant: Option<Invariant>,
+    original: &World<P>,
+    path: &[ChoiceOf<P>],
+) -> Option<Vec<ChoiceOf<P>>> {
+    let mut should_continue = |_| true;
+    let mut minimiser = Minimiser::of(initial, invariant, &record(original, path), u64::MAX, &mut should_continue)?;
+    minimiser.shrink_with_both_matchings();
+    minimiser.deliver_instead_of_duplicating();
+    Some(minimiser.into_path())
 }
 
 /// The state of one minimisation.
 struct Minimiser<'a, P: Observed> {
     initial: &'a World<P>,
-    invariant: Invariant,
+    /// The invariant that the run must violate, or `None` if it must end in a panic.
+    invariant: Option<Invariant>,
     /// The shortest run so far.
     shortest_run: Vec<RecordedStep<P>>,
     /// How many more choices the replays may make.
@@ -101,22 +113,53 @@ impl<'a, P: Observed + Clone + Hash> Minimiser<'a, P> {
         budget: u64,
         should_continue: &'a mut dyn FnMut(usize) -> bool,
     ) -> Self {
-        let mut world = initial.clone();
-        let record_step = |step: &ChoiceOf<P>| {
-            let recorded = RecordedStep::new(step.clone(), &world);
-            world.apply(step, &mut ());
-            recorded
-        };
-        let full_run: Vec<_> = path.iter().map(record_step).collect();
+        Self::of(initial, Some(invariant), &record(initial, path), budget, should_continue)
+            .unwrap_or_else(|| panic!("cannot minimise a run that doesn't violate {invariant}"))
+    }
 
-        let (shortest_run, is_violated) = replay(initial, invariant, full_run.iter(), Matching::Exact);
-        assert!(is_violated, "cannot minimise a run that doesn't violate {invariant}");
-        Self { initial, invariant, shortest_run, budget, should_continue, is_stopped: false }
+    /// Replays `steps` up to their first failure, or returns `None` if they don't fail.
+    fn of(
+        initial: &'a World<P>,
+        invariant: Option<Invariant>,
+        steps: &[RecordedStep<P>],
+        budget: u64,
+        should_continue: &'a mut dyn FnMut(usize) -> bool,
+    ) -> Option<Self> {
+        let (shortest_run, has_failed) = replay(initial, invariant, &mut steps.iter(), Matching::Exact);
+        has_failed.then_some(Self { initial, invariant, shortest_run, budget, should_continue, is_stopped: false })
     }
 
     /// Returns the steps of the shortest run so far.
     fn into_path(self) -> Vec<ChoiceOf<P>> {
         self.shortest_run.into_iter().map(|recorded| recorded.step).collect()
+    }
+
+    /// Alternates between the two ways of matching messages until neither shortens the run.
+    fn shrink_with_both_matchings(&mut self) {
+        loop {
+            let previous_len = self.shortest_run.len();
+            self.shrink(Matching::Similar);
+            self.shrink(Matching::Exact);
+            if self.is_stopped || self.shortest_run.len() == previous_len {
+                break;
+            }
+        }
+    }
+
+    /// Turns each duplication into a plain delivery, unless the run needs the copy.
+    fn deliver_instead_of_duplicating(&mut self) {
+        for position in 0..self.shortest_run.len() {
+            let Some(RecordedStep { step: Choice::Duplicate(index), packet }) = self.shortest_run.get(position) else {
+                continue;
+            };
+
+            let delivery = RecordedStep { step: Choice::Deliver(*index), packet: packet.clone() };
+            let steps = self.shortest_run.iter().enumerate();
+            let mut steps = steps.map(|(other, recorded)| if other == position { &delivery } else { recorded });
+            if let (candidate, true) = replay(self.initial, self.invariant, &mut steps, Matching::Exact) {
+                self.shortest_run = candidate;
+            }
+        }
     }
 
     /// Removes choices until no more can be removed or the minimiser is stopped.
@@ -137,8 +180,8 @@ impl<'a, P: Observed + Clone + Hash> Minimiser<'a, P> {
         }
     }
 
-    /// Replays the run with only the steps that `keep` accepts. If the invariant is still violated, adopts the result
-    /// as the shortest run and returns true.
+    /// Replays the run with only the steps that `keep` accepts. If it still fails, adopts the result as the shortest
+    /// run and returns true.
     fn try_keep_only(&mut self, keep: &dyn Fn(usize, &RecordedStep<P>) -> bool, matching: Matching) -> bool {
         if self.is_stopped || self.budget == 0 || !(self.should_continue)(self.shortest_run.len()) {
             self.is_stopped = true;
@@ -146,14 +189,14 @@ impl<'a, P: Observed + Clone + Hash> Minimiser<'a, P> {
         }
 
         let kept_steps = self.shortest_run.iter().enumerate().filter(|(position, recorded)| keep(*position, recorded));
-        let (candidate, is_violated) =
-            replay(self.initial, self.invariant, kept_steps.map(|(_, recorded)| recorded), matching);
+        let (candidate, has_failed) =
+            replay(self.initial, self.invariant, &mut kept_steps.map(|(_, recorded)| recorded), matching);
         self.budget = self.budget.saturating_sub(candidate.len() as u64);
 
-        if is_violated {
+        if has_failed {
             self.shortest_run = candidate;
         }
-        is_violated
+        has_failed
     }
 
     /// For each kind of fault, tries to remove all its occurrences at once, and failing that removes as many as
@@ -296,13 +339,26 @@ fn find_packet<M: Ord>(network: &[Packet<M>], packet: &Packet<M>, matching: Matc
     neighbours.into_iter().flatten().find(|index| network.get(*index).is_some_and(is_similar))
 }
 
-/// Replays `steps`, skipping any that are impossible, until `invariant` is violated. Returns the steps that were taken
-/// and whether the last one violated the invariant. A panic is a different failure, so it ends the replay without
-/// counting as a violation.
+/// Pairs each step of `path`, which is a run from `initial`, with its message. The last step may be one that panics.
+fn record<P: Observed + Clone + Hash>(initial: &World<P>, path: &[ChoiceOf<P>]) -> Vec<RecordedStep<P>> {
+    let mut world = initial.clone();
+    let mut steps = Vec::new();
+
+    for step in path {
+        steps.push(RecordedStep::new(step.clone(), &world));
+        if steps.len() < path.len() {
+            world.apply(step, &mut ());
+        }
+    }
+    steps
+}
+
+/// Replays `steps`, skipping any that are impossible, until `invariant` is violated or a process panics. Returns the
+/// steps that were taken and whether the last one failed. A panic counts as that failure only if `invariant` is `None`.
 fn replay<'a, P: Observed + Clone + Hash + 'a>(
     initial: &World<P>,
-    invariant: Invariant,
-    steps: impl Iterator<Item = &'a RecordedStep<P>>,
+    invariant: Option<Invariant>,
+    steps: &mut dyn Iterator<Item = &'a RecordedStep<P>>,
     matching: Matching,
 ) -> (Vec<RecordedStep<P>>, bool) {
     let mut world = initial.clone();
@@ -314,9 +370,9 @@ fn replay<'a, P: Observed + Clone + Hash + 'a>(
 
         let outcome = panics::catch(|| world.apply(&step, &mut ()));
         if outcome.is_err() {
-            break;
+            return (taken_steps, invariant.is_none());
         }
-        if world.newly_violated(&[invariant]).is_some() {
+        if world.newly_violated(invariant.as_slice()).is_some() {
             return (taken_steps, true);
         }
     }
