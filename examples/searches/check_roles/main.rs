@@ -1,52 +1,72 @@
 //! Model checks the roles as they are in your copy of the source. Break a rule, then run `cargo check-roles basic`.
 //!
-//! To use `paxos-check`, you build a [`World`] (a simulated cluster), limit what can happen in it with
-//! [`Bounds`](paxos_sim::Bounds), and pass both to the checker. [`search`] does this for one entry of `scenarios.rs`.
+//! The check has three parts:
 //!
-//! The searches check only safety, and the easiest way to be safe is to do nothing. `progress.rs` therefore runs the
-//! entries of `schedules.rs` afterwards, in which every running node must learn the chosen values.
+//! 1. `search.rs` tries every run of a few short scenarios, and shows how to use `paxos-check`.
+//! 2. `random.rs` tries many longer runs, which `turns.rs` generates. `finding.rs` shortens the ones that fail.
+//! 3. These two check only safety, and the easiest way to be safe is to do nothing. `progress.rs` therefore runs the
+//!    entries of `schedules.rs`, in which every running node must learn the chosen values.
 
+mod cluster;
+mod failure;
+mod finding;
+mod hash;
+mod odds;
+mod pool;
 mod progress;
+mod protocol;
+mod random;
+mod rng;
 mod run;
 mod scenarios;
 mod schedules;
+mod search;
+mod situation;
+mod turns;
 
 use std::{env, error::Error, iter, process::ExitCode};
 
-use paxos_check::{Checkable, Limits, Report, SearchError, Verdict, try_check};
+use paxos_check::Checkable;
 use paxos_messages::{Timed, Tunable as _, Tuning};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
-use paxos_sim::{Script, Scriptable, World, panics, write_path};
+use paxos_sim::{Scriptable, panics};
 
-use run::{Failure, NewReplica, Run};
+use failure::Failure;
+use finding::Severity;
+use protocol::{Goal, Protocol};
+use run::Run;
 use scenarios::Scenario;
 use schedules::Schedule;
-
-/// The number of states after which a search stops. Raise it to cover longer runs.
-const MAX_STATES: usize = 100_000;
+use search::Outcome;
 
 fn main() -> ExitCode {
     panics::hide_caught();
 
     let arguments: Vec<_> = env::args_os().skip(1).map(|argument| argument.to_string_lossy().to_lowercase()).collect();
     let result = match arguments.join(" ").as_str() {
-        "basic" => {
-            check_protocol("basic", scenarios::SINGLE_DECREE, schedules::SINGLE_DECREE, None, |id, quorums, _| {
-                paxos_basic::Replica::<char>::new(id, quorums)
-            })
-        }
-        "multi" => check_protocol(
-            "multi",
-            scenarios::LOG,
-            schedules::LOG,
-            Some(shipped_multi_tuning()),
-            |id, quorums, tuning| {
+        "basic" => check(&Protocol {
+            name: "basic",
+            goal: Goal::OneValue,
+            random_runs: 130_000,
+            shipped_tuning: None,
+            new_replica: |id, quorums, _| paxos_basic::Replica::<char>::new(id, quorums),
+        }),
+        "multi" => check(&Protocol {
+            name: "multi",
+            goal: Goal::EveryCommand,
+            random_runs: 100_000,
+            shipped_tuning: Some(shipped_multi_tuning()),
+            new_replica: |id, quorums, tuning| {
                 paxos_multi::Replica::<char>::new(id, quorums, paxos_multi::Options::default()).tuned(tuning)
             },
-        ),
-        "small" => check_protocol("small", scenarios::LOG, schedules::LOG, None, |id, quorums, _| {
-            paxos_small::Reads::new(paxos_small::Replica::<char>::new(id, quorums))
+        }),
+        "small" => check(&Protocol {
+            name: "small",
+            goal: Goal::EveryCommand,
+            random_runs: 60_000,
+            shipped_tuning: None,
+            new_replica: |id, quorums, _| paxos_small::Reads::new(paxos_small::Replica::<char>::new(id, quorums)),
         }),
         "-h" | "--help" | "help" => {
             println!("{HELP}");
@@ -70,35 +90,48 @@ fn shipped_multi_tuning() -> Tuning {
     paxos_multi::Replica::<char>::shipped(NodeId(1), quorums).tuning()
 }
 
-/// Searches the scenarios and then runs the schedules, until one fails. Prints the verdict.
-///
-/// The replicas have no tuning options, which keeps the searches small. If the protocol has a `shipped_tuning`, the
-/// schedules then run again with it, because real nodes take different paths through the roles.
-fn check_protocol<P: Checkable + Scriptable<Timer: Timed>>(
-    protocol: &str,
-    scenarios: &[Scenario],
-    schedules: &[Schedule],
-    shipped_tuning: Option<Tuning>,
-    new_replica: NewReplica<P>,
-) -> Result<ExitCode, Box<dyn Error>> {
+/// Checks safety and then progress, and prints the verdict.
+fn check<P: Checkable + Scriptable<Timer: Timed>>(protocol: &Protocol<P>) -> Result<ExitCode, Box<dyn Error>> {
+    // No run leads to a panic that happens while the nodes start, so there is only its message to show.
+    let new_clusters = panics::catch(|| random::new_clusters(protocol))
+        .map_err(|message| format!("a node panicked while starting: {message}"))?;
+
+    let scenarios = Scenario::all_for(protocol.goal);
     let mut searched = String::new();
     let mut unchecked = String::new();
+    let mut finding = None;
     for (number, scenario) in (1..).zip(scenarios) {
         eprintln!("searching {number} of {}: {}", scenarios.len(), scenario.description);
-        match search(Run::new(&scenario.header(protocol), new_replica)?, scenario)? {
+        match search::search(protocol, scenario)? {
             Outcome::Holds { coverage } => searched += &coverage,
             Outcome::Undecided { gaps } => unchecked += &gaps,
-            Outcome::Fails(failure) => return failure.print(protocol, new_replica),
+            Outcome::Fails(found) => {
+                finding = Some(found);
+                break;
+            }
         }
     }
 
-    for tuning in iter::once(Tuning::NONE).chain(shipped_tuning) {
-        for schedule in schedules {
-            let run = Run::new(&schedule.header(protocol, tuning), new_replica)?;
-            if let Some(failure) = progress::check(run, schedule)? {
-                return failure.print(protocol, new_replica);
+    eprintln!("trying random runs");
+    let finding = random::explore(protocol, &new_clusters, finding);
+
+    // A broken lemma proves nothing by itself, so it is reported only if no schedule fails.
+    let mut lemma_script = match finding {
+        Some(found) if found.severity() == Severity::BrokenLemma => Some(found.script(protocol)),
+        Some(found) => return Ok(Failure::without_stall(found.script(protocol)).print(protocol)?),
+        None => None,
+    };
+    for tuning in iter::once(Tuning::NONE).chain(protocol.shipped_tuning) {
+        for schedule in Schedule::all_for(protocol.goal) {
+            let mut run = Run::new(protocol, &schedule.header(protocol.name, tuning))?;
+            if let Some(failure) = progress::check(&mut run, schedule, protocol.goal)? {
+                return Ok(failure.print(protocol)?);
             }
+            lemma_script = lemma_script.or(run.first_violation);
         }
+    }
+    if let Some(script) = lemma_script {
+        return Ok(Failure::without_stall(script).print(protocol)?);
     }
 
     // An edit that stops all progress also leaves the searches nothing to check. The schedules come first, because a
@@ -108,95 +141,37 @@ fn check_protocol<P: Checkable + Scriptable<Timer: Timed>>(
         return Ok(ExitCode::from(3));
     }
 
-    let mut scheduled = String::new();
-    for schedule in schedules {
-        scheduled += &format!("  {} nodes: {}\n", schedule.nodes, schedule.description);
-    }
-    if shipped_tuning.is_some() {
-        scheduled += TUNING_NOTE;
-    }
-
-    println!("holds: no invariant is violated in these runs\n{searched}{SEARCH_NOTES}\n");
-    println!("progress: once the faults end, every running node learns the result in these runs\n{scheduled}{LIMITS}");
+    print_coverage(protocol, &searched);
     Ok(ExitCode::SUCCESS)
 }
 
-/// The result of one search.
-enum Outcome {
-    /// No run fails. `coverage` is the verdict's line for this search.
-    Holds {
-        coverage: String,
-    },
-    /// No run fails, but no value is chosen, or a timeout or fault never happens. `gaps` is the verdict's line.
-    Undecided {
-        gaps: String,
-    },
-    Fails(Failure),
-}
+/// Prints the verdict of a check in which no run fails. `searched` has one line for each search.
+fn print_coverage<P>(protocol: &Protocol<P>, searched: &str) {
+    let random_runs = format!("{} random runs", protocol.random_runs);
+    println!("holds: no invariant is violated in these runs");
+    println!("{searched}  {random_runs:<22}  3 to 5 nodes: proposers take turns\n{SAFETY_NOTES}\n");
 
-/// Prepares the scenario's starting state in `run`, and searches the runs that continue from there.
-fn search<P: Checkable + Scriptable>(mut run: Run<P>, scenario: &Scenario) -> Result<Outcome, Box<dyn Error>> {
-    run.execute_all(scenario.start, &mut ())?;
-    if run.has_failed {
-        return Ok(Outcome::Fails(Failure { script: run.script, stall: None }));
+    println!("progress: once the faults end, every running node learns the result in these runs");
+    for schedule in Schedule::all_for(protocol.goal) {
+        println!("  {} nodes: {}", schedule.nodes, schedule.description);
     }
-
-    let world: World<P> = run.world.with_nothing_spent();
-    let limits = Limits { states: MAX_STATES, ..Limits::default() };
-    let path = match try_check(&world, &scenario.bounds()?, &limits, None, |_| {}) {
-        Ok(report) => match report.verdict {
-            Verdict::Violated { path, .. } => path,
-            Verdict::Holds | Verdict::NotExhaustive => return Ok(outcome_without_failure(scenario, &report)),
-        },
-        Err(SearchError::Panicked { path, .. }) => path,
-        Err(error) => return Err(error.to_string().into()),
-    };
-
-    let header = Script::parse(&run.script)?.header;
-    let found = Script::parse(&write_path(&header, "", world, &path))?;
-    let (_header, commands) = found.texts();
-    let script = format!("{}# The checker found these steps.\n{}", run.script, commands.join("\n"));
-    Ok(Outcome::Fails(Failure { script, stall: None }))
-}
-
-/// Judges a search in which no run fails, by what its runs have exercised.
-fn outcome_without_failure<C>(scenario: &Scenario, report: &Report<C>) -> Outcome {
-    let Scenario { nodes, description, .. } = scenario;
-    let gaps: Vec<_> = report.unexercised.iter().map(ToString::to_string).collect();
-    let gaps = gaps.join("; ");
-    let is_prepared = !scenario.start.is_empty();
-
-    // After a harmless edit that saves a round, a prepared state may already be the end of the run, with no timer or
-    // message left. The script's own steps have then been checked, and the verdict's line says what is missing.
-    let has_decided_early = is_prepared && report.is_value_chosen == Some(true);
-    if !gaps.is_empty() && !has_decided_early {
-        return Outcome::Undecided { gaps: format!("  {nodes} nodes: {description}: {gaps}\n") };
-    }
-
-    let runs = if report.has_explored_every_run() {
-        "every run".to_owned()
-    } else {
-        format!("runs of up to {} steps", report.progress.depth)
-    };
-    let star = if is_prepared { " *" } else { "" };
-    let remark = if gaps.is_empty() { String::new() } else { format!(" ({gaps})") };
-    Outcome::Holds { coverage: format!("  {runs:<22}  {nodes} nodes: {description}{star}{remark}\n") }
+    let tuning_note = if protocol.shipped_tuning.is_some() { TUNING_NOTE } else { "" };
+    println!("{tuning_note}{LIMITS}");
 }
 
 const UNDECIDED_HELP: &str = "help: change these scenarios in examples/searches/check_roles, or raise MAX_STATES";
 
-const SEARCH_NOTES: &str = "\
-* starts from a prepared state, and counts its steps from there
-note: each search adds only a few fixed requests, and at most one timeout, one crash and one duplicate
-note: messages can be lost or reordered, but requests are in order and a node receives its own messages immediately
+const SAFETY_NOTES: &str = "\
+note: in a search, messages can be lost or reordered, but a node receives its own messages immediately
+note: a random run has many ballots, with lost, late and duplicated messages, timeouts and crashes
 note: not covered: `learn` requests, other quorums, compaction, batching, lost disks and membership changes";
 
 const TUNING_NOTE: &str =
-    "note: each schedule runs both with and without the tuning options of real nodes, but the searches run without\n";
+    "note: the schedules and random runs try the tuning options of real nodes too, but the searches don't\n";
 
 const LIMITS: &str = "\
 note: these are a few fixed schedules, not a proof of liveness
-help: to check more, edit the lists in examples/searches/check_roles, or see `cargo paxos check --help`";
+help: to check more, raise the limits in examples/searches/check_roles, or see `cargo paxos check --help`";
 
 const HELP: &str = "\
 Model check the source code in this clone, including your edits
@@ -206,10 +181,11 @@ Usage:
   cargo check-roles multi    Multi-Paxos: multi.rs and multi/ in the same crates
   cargo check-roles small    paxos-small, the single-file Multi-Paxos
 
-It first searches for a run that is unsafe. It then runs a few fixed schedules in which the faults end, and every
-running node must learn the result. For multi, the schedules run again with the tuning options of real nodes.
+It first looks for a run that does harm, such as choosing two values, among all short runs and many longer random ones.
+It then runs a few fixed schedules in which the faults end, and every running node must learn the result. The verdict
+is the same on every machine.
 
 A failing run goes to stdout as a script, which `cargo paxos run` can replay. Its diagram and explanation go to stderr.
 
-Exit code: 0 no run fails; 1 a run is unsafe, stalls or panics; 2 invalid arguments; 3 undecided: a search had
-nothing to check; 4 a scenario is invalid.";
+Exit code: 0 no run fails; 1 a run is unsafe, stalls or panics; 2 invalid arguments; 3 undecided: a run breaks a rule
+of our proof but none does harm, or a search had nothing to check; 4 a scenario is invalid.";

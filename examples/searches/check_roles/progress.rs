@@ -12,10 +12,7 @@ use paxos_messages::{Fact, Phase, Timed, Timeouts};
 use paxos_process::NodeId;
 use paxos_sim::{Happening, ScriptError, Scriptable, Watch, World};
 
-use crate::{
-    run::{Failure, Run},
-    schedules::{Goal, Schedule},
-};
+use crate::{failure::Failure, protocol::Goal, run::Run, schedules::Schedule};
 
 /// The number of timeouts after which a run has stalled.
 const MAX_TIMEOUTS: usize = 500;
@@ -23,12 +20,13 @@ const MAX_TIMEOUTS: usize = 500;
 /// How long a log's client waits before it sends an unanswered command again.
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Runs `schedule`, and returns the run if it stalls or fails in another way.
+/// Runs `schedule` in `run`, and returns the failure if it stalls, does harm or makes a node panic.
 pub(crate) fn check<P: Scriptable<Timer: Timed>>(
-    mut run: Run<P>,
+    run: &mut Run<P>,
     schedule: &Schedule,
+    goal: Goal,
 ) -> Result<Option<Failure>, ScriptError> {
-    let mut observer = Observer::new(schedule.goal);
+    let mut observer = Observer::new(goal);
     run.execute_all(schedule.commands, &mut observer)?;
     run.execute_all(&["# From here on, no message is lost.", "heal; stabilize"], &mut observer)?;
 
@@ -48,7 +46,7 @@ pub(crate) fn check<P: Scriptable<Timer: Timed>>(
     }
 
     if run.has_failed {
-        return Ok(Some(Failure { script: run.script, stall: None }));
+        return Ok(Some(Failure::without_stall(run.script.clone())));
     }
     let Some(waiting_nodes) = observer.waiting_nodes(&run.world) else { return Ok(None) };
 
@@ -59,8 +57,8 @@ pub(crate) fn check<P: Scriptable<Timer: Timed>>(
     };
     let stall = format!("{waiting_nodes}, {reason}\nnote: this is the schedule \"{}\"", schedule.description);
 
-    let script = printed_script.filter(|_| timeout_count == MAX_TIMEOUTS).unwrap_or(run.script);
-    let script = format!("# This run is safe, but it stalls: {waiting_nodes}.\n{script}");
+    let script = printed_script.filter(|_| timeout_count == MAX_TIMEOUTS).unwrap_or_else(|| run.script.clone());
+    let script = format!("# This run does no harm, but it stalls: {waiting_nodes}.\n{script}");
     Ok(Some(Failure { script, stall: Some(stall) }))
 }
 

@@ -6,26 +6,25 @@
 
 use paxos_messages::Tuning;
 
+use crate::protocol::Goal;
+
 /// Requests and faults, after which every running node must learn the result.
 pub(crate) struct Schedule {
     pub(crate) description: &'static str,
     pub(crate) nodes: u8,
-    /// Script commands, separated by semicolons. As in a [scenario](crate::scenarios::Scenario), they never name a
-    /// message.
+    /// Script commands, separated by semicolons, as `crates/paxos-sim/src/script.rs` lists them. They never name a
+    /// message, because an edited role might not send it. On its own, `deliver` delivers everything that is in flight.
     pub(crate) commands: &'static [&'static str],
-    pub(crate) goal: Goal,
-}
-
-/// What each running node must learn.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Goal {
-    /// Any one value, as in Basic Paxos.
-    OneValue,
-    /// Every command, as in a log.
-    EveryCommand,
 }
 
 impl Schedule {
+    pub(crate) const fn all_for(goal: Goal) -> &'static [Self] {
+        match goal {
+            Goal::OneValue => SINGLE_DECREE,
+            Goal::EveryCommand => LOG,
+        }
+    }
+
     /// Returns the header of the schedule's script, for replicas with this `tuning`.
     pub(crate) fn header(&self, protocol: &str, tuning: Tuning) -> String {
         let options = tuning.names().map(|name| format!("option {name} 1\n")).collect::<Vec<_>>().concat();
@@ -33,37 +32,37 @@ impl Schedule {
     }
 }
 
-const DECREE: Schedule = Schedule { description: "", nodes: 3, commands: &[], goal: Goal::OneValue };
+const THREE_NODES: Schedule = Schedule { description: "", nodes: 3, commands: &[] };
 
 /// The schedules for Basic Paxos.
-pub(crate) const SINGLE_DECREE: &[Schedule] = &[
-    Schedule { description: "no faults", commands: &["request n1 propose a"], ..DECREE },
-    Schedule { description: "one node is down", commands: &["crash n3; request n1 propose a"], ..DECREE },
+const SINGLE_DECREE: &[Schedule] = &[
+    Schedule { description: "no faults", commands: &["request n1 propose a"], ..THREE_NODES },
+    Schedule { description: "one node is down", commands: &["crash n3; request n1 propose a"], ..THREE_NODES },
     Schedule {
         description: "two nodes are down",
         nodes: 5,
         commands: &["crash n1; crash n2; request n5 propose a"],
-        ..DECREE
+        ..THREE_NODES
     },
     Schedule {
         description: "phase 1 loses its messages twice",
         commands: &["cut n1 n2; cut n1 n3; request n1 propose a; fire n1 Retry"],
-        ..DECREE
+        ..THREE_NODES
     },
     Schedule {
         description: "phase 2 loses its messages",
         commands: &["request n1 propose a; deliver; cut n1 n2; cut n1 n3; deliver"],
-        ..DECREE
+        ..THREE_NODES
     },
     Schedule {
         description: "the votes are lost",
         commands: &["request n1 propose a; deliver; deliver; cut n2 n1; cut n3 n1; deliver"],
-        ..DECREE
+        ..THREE_NODES
     },
     Schedule {
         description: "a proposer is refused because of a rival that has crashed",
         commands: &["cut n3 n1; request n3 propose b; deliver; crash n3; request n1 propose a"],
-        ..DECREE
+        ..THREE_NODES
     },
     Schedule {
         description: "a second proposer after a split vote",
@@ -72,7 +71,7 @@ pub(crate) const SINGLE_DECREE: &[Schedule] = &[
             "cut n1 n2; request n1 propose a; deliver; cut n1 n3; deliver",
             "cut n2 n1; request n2 propose b; deliver; cut n2 n3; deliver; crash n3",
         ],
-        ..DECREE
+        ..THREE_NODES
     },
     Schedule {
         description: "a proposer restarts and proposes again",
@@ -80,43 +79,41 @@ pub(crate) const SINGLE_DECREE: &[Schedule] = &[
             "crash n3; request n1 propose a; deliver; cut n1 n2; deliver",
             "crash n1; restart n1; heal; request n1 propose b",
         ],
-        ..DECREE
+        ..THREE_NODES
     },
     Schedule {
         description: "a node that missed the decision asks for it",
         commands: &["cut n3; request n1 propose a; stabilize; heal; request n3 learn"],
-        ..DECREE
+        ..THREE_NODES
     },
 ];
 
-const COMMANDS: Schedule = Schedule { goal: Goal::EveryCommand, ..DECREE };
-
 /// The schedules for both versions of Multi-Paxos.
-pub(crate) const LOG: &[Schedule] = &[
+const LOG: &[Schedule] = &[
     Schedule {
         description: "no faults",
         commands: &["request n1 campaign; stabilize; request n1 propose a; request n1 propose b"],
-        ..COMMANDS
+        ..THREE_NODES
     },
     Schedule {
         description: "one node is down",
         commands: &["crash n3; request n1 campaign; stabilize; request n1 propose a"],
-        ..COMMANDS
+        ..THREE_NODES
     },
     Schedule {
         description: "a proposal is lost twice",
         commands: &["request n1 campaign; stabilize; cut n1 n2; cut n1 n3; request n1 propose a; fire n1 Heartbeat"],
-        ..COMMANDS
+        ..THREE_NODES
     },
     Schedule {
         description: "the votes are lost",
         commands: &["request n1 campaign; stabilize; cut n2 n1; cut n3 n1; request n1 propose a; stabilize"],
-        ..COMMANDS
+        ..THREE_NODES
     },
     Schedule {
         description: "a follower misses the last command",
         commands: &["request n1 campaign; stabilize; cut n3; request n1 propose a; stabilize"],
-        ..COMMANDS
+        ..THREE_NODES
     },
     Schedule {
         description: "a follower has a gap, and its first attempt to catch up is lost",
@@ -124,7 +121,7 @@ pub(crate) const LOG: &[Schedule] = &[
             "request n1 campaign; stabilize; cut n3; request n1 propose a; stabilize",
             "heal n1 n3; request n1 propose b; stabilize; fire n1 Heartbeat; stabilize",
         ],
-        ..COMMANDS
+        ..THREE_NODES
     },
     Schedule {
         description: "a follower restarts",
@@ -132,20 +129,20 @@ pub(crate) const LOG: &[Schedule] = &[
             "request n1 campaign; stabilize; request n1 propose a; stabilize",
             "crash n2; restart n2; crash n3; request n1 propose b",
         ],
-        ..COMMANDS
+        ..THREE_NODES
     },
     Schedule {
         description: "a timeout starts the first election, with two nodes down",
         nodes: 5,
         commands: &["crash n1; crash n2; request n5 propose a"],
-        ..COMMANDS
+        ..THREE_NODES
     },
     Schedule {
         description: "every node's first election loses its messages",
         commands: &[
             "cut n1; cut n2; cut n3; fire n1 Election; fire n2 Election; fire n3 Election; request n1 propose a",
         ],
-        ..COMMANDS
+        ..THREE_NODES
     },
     Schedule {
         description: "a timeout starts a failover that leaves a hole",
@@ -154,7 +151,7 @@ pub(crate) const LOG: &[Schedule] = &[
             "request n1 campaign; stabilize; cut n1 n2; cut n1 n3; request n1 propose a",
             "heal n1 n2; request n1 propose b; stabilize; crash n1",
         ],
-        ..COMMANDS
+        ..THREE_NODES
     },
     Schedule {
         description: "a new leader has missed chosen commands",
@@ -162,7 +159,7 @@ pub(crate) const LOG: &[Schedule] = &[
             "request n1 campaign; stabilize; cut n3; request n1 propose a; request n1 propose b; stabilize",
             "fire n1 Heartbeat; stabilize; crash n1; heal; request n3 campaign; stabilize; request n3 propose c",
         ],
-        ..COMMANDS
+        ..THREE_NODES
     },
     Schedule {
         description: "a replaced leader returns, and its successor crashes",
@@ -170,7 +167,7 @@ pub(crate) const LOG: &[Schedule] = &[
             "request n1 campaign; stabilize; cut n1; request n1 propose a",
             "request n2 campaign; stabilize; request n2 propose b; stabilize; crash n2",
         ],
-        ..COMMANDS
+        ..THREE_NODES
     },
     Schedule {
         description: "a later slot is chosen while a minority has voted in an earlier one",
@@ -180,7 +177,7 @@ pub(crate) const LOG: &[Schedule] = &[
             "request n1 campaign; stabilize; cut n1 n3; cut n1 n4; cut n1 n5; request n1 propose a; stabilize",
             "heal; request n1 propose b; stabilize",
         ],
-        ..COMMANDS
+        ..THREE_NODES
     },
     Schedule {
         description: "a leader restarts with a hole in its log",
@@ -189,11 +186,11 @@ pub(crate) const LOG: &[Schedule] = &[
             "request n1 campaign; stabilize; cut n1 n2; cut n1 n3; request n1 propose a",
             "heal; request n1 propose b; stabilize; crash n1; restart n1; request n1 campaign",
         ],
-        ..COMMANDS
+        ..THREE_NODES
     },
     Schedule {
         description: "a follower has promised a higher ballot in a failed election",
         commands: &["request n1 campaign; stabilize; cut n3; request n3 campaign; request n1 propose a; stabilize"],
-        ..COMMANDS
+        ..THREE_NODES
     },
 ];
