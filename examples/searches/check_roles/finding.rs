@@ -52,6 +52,11 @@ impl<P: Scriptable> Finding<P> {
         }
     }
 
+    /// Returns the numbers of steps and nodes, which determine how easy the run is to read.
+    pub(crate) fn size(&self) -> (usize, usize) {
+        (self.path.len(), self.header.quorums.members().len())
+    }
+
     pub(crate) fn script(&self, protocol: &Protocol<P>) -> String {
         write_path(&self.header, "", protocol.new_world(&self.header), &self.path)
     }

@@ -27,9 +27,11 @@ const BATCH_SIZE: usize = 500;
 /// How many runs of a batch continue from a situation.
 const CONTINUED_RUNS: usize = 370;
 
-/// How many failing runs of each severity are shortened. The shortest of several is often much easier to read than the
-/// first.
+/// How many runs that panic, and how many that break a lemma, are shortened.
 const MAX_FINDINGS: usize = 24;
+
+/// How many harmful runs of each batch are shortened. The shortest of many is often much easier to read than the first.
+const HARMS_PER_BATCH: usize = 4;
 
 /// How many more batches look for a shorter run once harm has been found.
 const BATCHES_AFTER_HARM: usize = 20;
@@ -47,7 +49,7 @@ pub(crate) fn explore<P: Checkable + Scriptable>(
     found: Option<Finding<P>>,
 ) -> Option<Finding<P>> {
     let mut findings = Findings { shortened: Vec::new(), suspects: Vec::new() };
-    findings.add(protocol, found);
+    findings.add(protocol, Vec::from_iter(found));
 
     let mut rng = Rng::new(SEED);
     let mut pool = Pool::new();
@@ -66,18 +68,17 @@ pub(crate) fn explore<P: Checkable + Scriptable>(
         });
 
         let runs: Vec<_> = starts.into_iter().map(|start| (start, rng.fork())).collect();
+        let mut failures = Vec::new();
         for results in run_batch(protocol, &runs, &pool) {
-            findings.add(protocol, results.findings);
+            failures.extend(results.findings);
             for (situation, cluster) in results.situations {
                 pool.add(situation, cluster);
             }
         }
+        findings.add(protocol, failures);
     }
 
-    findings.shortened.into_iter().min_by_key(|finding| {
-        let node_count = finding.header.quorums.members().len();
-        (finding.severity(), finding.path.len(), node_count)
-    })
+    findings.shortened.into_iter().min_by_key(|finding| (finding.severity(), finding.size()))
 }
 
 /// Returns the clusters in which the runs start. Each gets the same share of the runs, so a repeated one gets more.
@@ -101,7 +102,7 @@ pub(crate) fn new_clusters<P: Scriptable>(protocol: &Protocol<P>) -> Vec<Arc<Clu
     clusters
 }
 
-/// The first few failures of each severity.
+/// Some of the failures of each severity.
 struct Findings<P: Scriptable> {
     shortened: Vec<Finding<P>>,
     /// The clusters at the end of the runs that have only broken a lemma.
@@ -109,9 +110,13 @@ struct Findings<P: Scriptable> {
 }
 
 impl<P: Scriptable> Findings<P> {
-    fn add(&mut self, protocol: &Protocol<P>, findings: impl IntoIterator<Item = Finding<P>>) {
-        for finding in findings {
-            if self.count(finding.severity()) >= MAX_FINDINGS {
+    fn add(&mut self, protocol: &Protocol<P>, mut failures: Vec<Finding<P>>) {
+        let mut harms: Vec<_> = failures.extract_if(.., |finding| finding.severity() == Severity::Harm).collect();
+        harms.sort_by_key(Finding::size);
+        harms.truncate(HARMS_PER_BATCH);
+
+        for finding in harms.into_iter().chain(failures) {
+            if finding.severity() != Severity::Harm && self.count(finding.severity()) >= MAX_FINDINGS {
                 continue;
             }
 
@@ -130,7 +135,6 @@ impl<P: Scriptable> Findings<P> {
     /// Returns the total number of runs that these failures call for.
     fn run_limit(&self, protocol: &Protocol<P>) -> usize {
         match (self.count(Severity::Harm), self.count(Severity::Panic), self.count(Severity::BrokenLemma)) {
-            (MAX_FINDINGS, _, _) => 0,
             // A failed assertion ends the check, unless it only cuts short some of the runs that follow a broken lemma.
             (0, 1.., 0) => 0,
             (_, 0, 1..) => EFFORT_AFTER_BROKEN_LEMMA * protocol.random_runs,

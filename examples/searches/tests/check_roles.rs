@@ -2,7 +2,7 @@
 
 use std::{
     env, fs,
-    path::Path,
+    path::{Path, PathBuf},
     process::{Command, Output},
 };
 
@@ -26,6 +26,22 @@ fn the_correct_roles_hold_within_the_listed_bounds() {
         }
         assert_eq!(verdict, fs::read_to_string(golden_file).unwrap());
     }
+}
+
+#[needs("taskset")]
+#[test]
+#[ignore = "long"]
+fn the_printed_run_does_not_depend_on_the_number_of_cores() {
+    let workspace = tempfile::tempdir().unwrap();
+    copy_sources(Path::new("../.."), workspace.path());
+
+    let edit = fs::read_to_string("tests/edits/basic-same-value-keeps-old-vote.edit").unwrap();
+    let on_all_cores = with_edit(workspace.path(), &edit, || check_roles_in(workspace.path(), "basic"));
+    let program = workspace.path().join("target/roles/check-roles");
+    let on_one_core = Command::new("taskset").args(["--cpu-list", "0"]).arg(program).arg("basic").output().unwrap();
+
+    assert_eq!(on_all_cores.status.code(), Some(1));
+    assert_eq!(on_one_core.stdout, on_all_cores.stdout);
 }
 
 #[test]
@@ -99,8 +115,7 @@ const EDITS: &[[&str; 5]] = &[
 ];
 
 /// These runs fail before any message has reached another node, so their diagrams have no arrows.
-const VERDICTS_WITHOUT_ARROWS: &[&str] =
-    &["and no timer is pending", "violated: DurableBeforeVote", "a timeout starts the first election"];
+const VERDICTS_WITHOUT_ARROWS: &[&str] = &["and no timer is pending", "a timeout starts the first election"];
 
 /// Edits in the same format that change only the number of rounds, and must pass.
 #[rustfmt::skip]
@@ -148,11 +163,75 @@ fn each_edit_to_a_role_gets_the_right_verdict() {
         assert!(!errors.contains("Ballot {"), "a verdict must use the notation of its run: {errors}");
         assert!(!errors.contains("checkpoint"), "no run has a checkpoint to blame: {errors}");
         assert_eq!(errors.contains("ends with `held`"), errors.contains("\nstalled: "), "{errors}");
+        if errors.contains("\npanicked: ") && !errors.contains("\nviolated: ") {
+            assert!(errors.contains("decides nothing about safety"), "{errors}");
+        }
         if errors.contains("violated: ChosenStaysChosen") {
             assert_voters_are_drawn(&errors);
         }
         assert!(Script::parse(&String::from_utf8_lossy(&output.stdout)).unwrap().has_commands());
     }
+}
+
+/// The unsafe edits in `edits/` whose harm the random runs don't reach. Their scripts still show it.
+const MISSED_EDITS: &[&str] = &["multi-mark-confirms-higher-ballots"];
+
+/// Each file in `edits/` gives the edit's `kind` and the reason for it, followed by a diff. The kind is `unsafe`,
+/// `harmless`, or `stricter` if the edit is safe but breaks a lemma. The edits were written and labelled by a model,
+/// nearly all of them without knowledge of the checker.
+#[test]
+#[ignore = "long"]
+fn each_subtle_edit_gets_the_right_verdict() {
+    let workspace = tempfile::tempdir().unwrap();
+    copy_sources(Path::new("../.."), workspace.path());
+
+    let mut missed = Vec::new();
+    for path in edit_files() {
+        let name = path.file_stem().unwrap().to_str().unwrap();
+        let protocol = name.split_once('-').unwrap().0;
+        let edit = fs::read_to_string(&path).unwrap();
+        let kind = between(&edit, "kind: ", "\n");
+
+        let output = with_edit(workspace.path(), &edit, || {
+            if kind == "unsafe" {
+                assert_script_does_harm(workspace.path(), &path.with_extension("script"));
+            }
+            check_roles_in(workspace.path(), protocol)
+        });
+
+        let errors = String::from_utf8_lossy(&output.stderr);
+        let has_line = |start| errors.lines().any(|line| line.starts_with(start));
+        match (kind, output.status.code()) {
+            ("unsafe", Some(0)) => missed.push(name.to_owned()),
+            ("unsafe", Some(1)) => {
+                let harms = ["violated: Agreement", "violated: OnlyChosenIsLearned", "violated: FreshReads"];
+                assert!(harms.into_iter().any(has_line), "{name}: {errors}");
+            }
+            ("stricter", Some(3)) => {
+                let is_undecided = has_line("broken rule: ") && has_line("undecided: ");
+                assert!(is_undecided && !has_line("violated: "), "{name}: {errors}");
+            }
+            ("harmless", Some(0)) => {}
+            (_, code) => panic!("{name} is {kind}, but its exit code is {code:?}: {errors}"),
+        }
+    }
+    assert_eq!(missed, MISSED_EDITS);
+}
+
+fn edit_files() -> Vec<PathBuf> {
+    let paths = fs::read_dir("tests/edits").unwrap().map(|entry| entry.unwrap().path().canonicalize().unwrap());
+    let mut paths: Vec<_> = paths.filter(|path| path.extension().unwrap() == "edit").collect();
+    paths.sort();
+    paths
+}
+
+/// Replays `script` with the source in `workspace`.
+fn assert_script_does_harm(workspace: &Path, script: &Path) {
+    let arguments = "test --profile roles --package searches --no-default-features --test edit_scripts -- --ignored";
+    let output = cargo_in(workspace).args(arguments.split(' ')).env("SCRIPT", script).output().unwrap();
+
+    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    assert!(text.contains("test result: ok. 1 passed"), "{}: {text}", script.display());
 }
 
 #[test]
@@ -164,7 +243,7 @@ fn each_change_in_safe_or_not_gets_the_verdict_in_its_answer() {
     let chapter = fs::read_to_string(SAFE_OR_NOT).unwrap();
     for exercise in Exercise::all_in(&chapter) {
         let Exercise { title, verdict, .. } = exercise;
-        let output = exercise.with_edit(workspace.path(), || check_roles_in(workspace.path(), "basic"));
+        let output = with_edit(workspace.path(), exercise.diff, || check_roles_in(workspace.path(), "basic"));
         let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
 
         let (exit_code, first_words): (_, &[_]) = match exercise.answer {
@@ -194,7 +273,9 @@ fn each_safe_change_in_safe_or_not_gets_the_provers_verdict_in_its_answer() {
         let Exercise { title, text, .. } = exercise;
         let verdict = between(text, "The prover reports `", "`");
 
-        let output = exercise.with_edit(workspace.path(), || cargo_in(workspace.path(), &["xtask", "prove", "basic"]));
+        let output = with_edit(workspace.path(), exercise.diff, || {
+            cargo_in(workspace.path()).args(["xtask", "prove", "basic"]).output().unwrap()
+        });
         let report = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         assert!(report.lines().any(|line| line.starts_with(verdict)), "{title}: expected `{verdict}` in: {report}");
     }
@@ -226,24 +307,24 @@ impl<'a> Exercise<'a> {
             verdict: between(text, "The checker reports `", "`"),
         })
     }
+}
 
-    /// Calls `action` while the edit is applied to the files in `workspace`.
-    fn with_edit(self, workspace: &Path, action: impl FnOnce() -> Output) -> Output {
-        let mut originals = Vec::new();
-        for part in self.diff.split("--- ").skip(1) {
-            let (file, hunk) = part.split_once('\n').unwrap();
-            let path = workspace.join(file);
-            let source = fs::read_to_string(&path).unwrap();
-            fs::write(&path, apply_hunk(&source, hunk)).unwrap();
-            originals.push((path, source));
-        }
-
-        let output = action();
-        for (path, source) in originals {
-            fs::write(path, source).unwrap();
-        }
-        output
+/// Calls `action` while `diff` is applied to the files in `workspace`. Each hunk starts with a line `--- PATH`.
+fn with_edit(workspace: &Path, diff: &str, action: impl FnOnce() -> Output) -> Output {
+    let mut originals = Vec::new();
+    for part in diff.split("--- ").skip(1) {
+        let (file, hunk) = part.split_once('\n').unwrap();
+        let path = workspace.join(file);
+        let source = fs::read_to_string(&path).unwrap();
+        fs::write(&path, apply_hunk(&source, hunk)).unwrap();
+        originals.push((path, source));
     }
+
+    let output = action();
+    for (path, source) in originals.into_iter().rev() {
+        fs::write(path, source).unwrap();
+    }
+    output
 }
 
 /// Returns the text between the first `start` and the next `end`.
@@ -283,14 +364,14 @@ fn a_scenario_that_chooses_no_value_is_undecided() {
 
 /// Builds and runs `cargo check-roles` in a copy of the workspace.
 fn check_roles_in(workspace: &Path, protocol: &str) -> Output {
-    cargo_in(workspace, &["check-roles", protocol])
+    cargo_in(workspace).args(["check-roles", protocol]).output().unwrap()
 }
 
-fn cargo_in(workspace: &Path, arguments: &[&str]) -> Output {
+fn cargo_in(workspace: &Path) -> Command {
     let mut cargo = Command::new(env!("CARGO"));
     cargo.envs(["CARGO_TARGET_DIR", "CARGO_BUILD_BUILD_DIR"].map(|name| (name, workspace.join("target"))));
     cargo.env_remove("CARGO_INCREMENTAL").current_dir(workspace);
-    cargo.args(arguments).output().unwrap()
+    cargo
 }
 
 /// Checks that the diagram has a row for each vote that, according to the note, chose a value.
