@@ -6,7 +6,7 @@ impl Experiment {
     /// Returns a sentence for each kind of change: fewer keys, a shorter run or a longer one.
     pub(crate) fn adjustments(&self) -> Vec<String> {
         if self.changed().is_empty() {
-            return Vec::new();
+            return Vec::from_iter(self.note_on_longer_runs());
         }
         [self.note_on_keys(), self.note_on_shorter_runs(), self.note_on_longer_runs()].into_iter().flatten().collect()
     }

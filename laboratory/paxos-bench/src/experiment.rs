@@ -69,6 +69,26 @@ impl Experiment {
         self.results.overrides()
     }
 
+    /// Returns the scenario's title, or only its name if the title may not hold.
+    #[doc(hidden)]
+    pub fn title(&self) -> String {
+        let Scenario { name, title, .. } = self.scenario;
+        if self.scenario.is_custom() || self.results.is_described_by(title) {
+            title.clone()
+        } else {
+            format!("The {name} scenario with modified settings")
+        }
+    }
+
+    /// Returns the scenario's question if it holds, and otherwise says what has changed.
+    pub(crate) fn introduction(&self) -> String {
+        match self.change() {
+            Some(change) => change,
+            None if self.results.is_described_by(&self.scenario.asks) => self.scenario.asks.clone(),
+            None => "Changed: only protocols without a leader are selected.".to_owned(),
+        }
+    }
+
     /// Returns the notes that apply to every figure of the scenario. They follow the figure's own notes.
     fn common_notes(&self) -> Vec<String> {
         let Scenario { source, .. } = self.scenario;

@@ -75,7 +75,8 @@ impl Setting {
     /// Rejects an open loop that doesn't fit in memory although it is no longer than its operations require.
     pub(crate) fn check_memory_at_floor(&self, protocol: Protocol) -> Result<(), String> {
         let need = self.memory_need(protocol, self.estimated_operations(protocol));
-        if !self.is_open_loop() || self.length != self.length_floor() || need.total() <= *AVAILABLE_BYTES {
+        if !self.is_open_loop() || self.length != self.first_length(Some(protocol)) || need.total() <= *AVAILABLE_BYTES
+        {
             return Ok(());
         }
 

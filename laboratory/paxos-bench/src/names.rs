@@ -2,13 +2,13 @@
 //!
 //! The names in a [`Cell`] are also keys: CSV and JSON files contain them, and a scenario's expected results and
 //! comparisons with earlier reports use them to find a point. They therefore stay the same, and any change of wording
-//! is applied here, just before display.
+//! is applied here, just before display. So are the places, roles and faults that a name mentions.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use paxos_plot::Chart;
 
-use crate::{Arrivals, Cell, Contender, Flaw, Measured, Results, Setting, window::format_time};
+use crate::{Arrivals, Cell, Contender, Fault, Flaw, Measured, Results, Setting, Time, window::format_time};
 
 impl Contender {
     /// Returns the [`title`](Self::title) as it should be displayed.
@@ -20,24 +20,50 @@ impl Contender {
 impl Cell {
     /// Returns the display text for `name`, which is this cell's curve, panel or label.
     pub(crate) fn display(&self, name: &str) -> String {
-        let display_part = |part: &str| {
-            let leader = part.strip_prefix("leader=").and_then(|value| self.display_leader(value));
-            leader.map_or_else(|| display_text(part).to_owned(), |leader| format!("leader={leader}"))
-        };
-        name.split(", ").map(display_part).collect::<Vec<_>>().join(", ")
+        name.split(", ").map(|part| self.display_part(part)).collect::<Vec<_>>().join(", ")
     }
 
-    /// Returns the value of `leader=` with the name of its region, or `None` if there is nothing to add.
-    fn display_leader(&self, value: &str) -> Option<String> {
-        let Setting { network, nodes, .. } = &self.setting;
-        let Ok(node) = value.parse::<usize>() else {
-            let region = network.find_region(value).filter(|_| network.is_built_in())?;
-            return Some(network.name_of(region).to_owned());
-        };
+    /// Returns the display text for one part of a name. Its places, roles and faults come from this cell's setting.
+    fn display_part(&self, part: &str) -> String {
+        let Setting { network, nodes, leader, workload, .. } = &self.setting;
+        let has_leader = self.contender.protocol.has_leader();
+        let place_of = |node: u8| network.name_of(nodes[usize::from(node) - 1]);
+        let has_places = network.regions.len() > 1;
 
-        let region = nodes.get(node.checked_sub(1)?).filter(|_| network.regions.len() > 1)?;
-        Some(format!("{node} in {}", network.name_of(*region)))
+        match (part.split_once('='), workload.ask) {
+            (Some(("leader", value)), _) if has_leader && has_places => match network.find_region(value) {
+                Some(_) => format!("leader={}", place_of(*leader)),
+                None => format!("{part} in {}", place_of(*leader)),
+            },
+            (Some(("workload.ask", _)), Some(node)) if !has_leader && has_places => {
+                format!("proposer n{node} in {}", place_of(node))
+            }
+            (Some(("faults", value)), _) if value.starts_with('[') && !value.contains('=') => self.list_faults(),
+            // In a scenario's own names, a leader or a follower is the target of a fault.
+            (None, _) if !has_leader && mentions_leadership(display_text(part)) => self.list_faults(),
+            _ => display_text(part).to_owned(),
+        }
     }
+
+    /// Lists the faults in the syntax of a schedule, without their times.
+    fn list_faults(&self) -> String {
+        let faults: Vec<_> = self.faults().map(|(_, fault)| fault.to_string()).collect();
+        if faults.is_empty() { "no faults".to_owned() } else { faults.join("; ") }
+    }
+
+    /// Returns the faults as they affect this protocol. Without a leader, a fault of the leader strikes n1.
+    pub(crate) fn faults(&self) -> impl Iterator<Item = (Time, Fault)> {
+        self.setting.faults.iter().map(|(at, fault)| match (fault, self.contender.protocol.has_leader()) {
+            (Fault::CrashLeader, false) => (*at, Fault::Crash(1)),
+            (Fault::PowerOffLeader, false) => (*at, Fault::PowerOff(1)),
+            _ => (*at, fault.clone()),
+        })
+    }
+}
+
+/// Whether `text` applies only to protocols that have a leader.
+fn mentions_leadership(text: &str) -> bool {
+    ["leader", "follower", "election"].iter().any(|word| text.contains(word))
 }
 
 impl Measured {
@@ -49,6 +75,21 @@ impl Measured {
 }
 
 impl Results {
+    /// Whether a `text` from the scenario's file, such as its question or a caption, is known to hold here.
+    pub(crate) fn is_described_by(&self, text: &str) -> bool {
+        self.overrides().is_empty() && (self.has_leader() || !mentions_leadership(text))
+    }
+
+    /// Whether any of the protocols has a leader.
+    pub(crate) fn has_leader(&self) -> bool {
+        self.points.iter().any(|point| point.cell.contender.protocol.has_leader())
+    }
+
+    /// Returns the cell that a text about all protocols describes: the first with a leader, or else the first of all.
+    pub(crate) fn main_cell(&self) -> Option<&Cell> {
+        self.points.iter().map(|point| &point.cell).min_by_key(|cell| !cell.contender.protocol.has_leader())
+    }
+
     /// Returns the [name](Measured::name) of a point, including its position on the axis if it has no label.
     pub fn row_name(&self, point: &Measured) -> String {
         with_details(&point.cell.display(&point.cell.series), &self.position_label(point))
@@ -83,13 +124,18 @@ impl Results {
 
     /// Replaces the names in a chart of these results with their display texts.
     pub(crate) fn apply_display_names(&self, chart: &mut Chart) {
-        // A node's region may differ between the points, in which case only its number is true of them all.
-        let cells = self.points.iter().map(|point| &point.cell);
-        let cells_by_layout: BTreeMap<_, _> =
-            cells.map(|cell| ((&cell.setting.network.regions, &cell.setting.nodes), cell)).collect();
+        // A name that several protocols share describes those with a leader, and a note says what the others do. A
+        // node's region may differ between the points, in which case only its number is true of them all.
         let display_part = |part: &str| {
-            let texts: BTreeSet<String> = cells_by_layout.values().map(|cell| cell.display(part)).collect();
-            if texts.len() == 1 { String::from_iter(texts) } else { part.to_owned() }
+            let is_named = |cell: &&Cell| {
+                [&cell.series, &cell.panel, &cell.label].iter().any(|name| name.split(", ").any(|other| other == part))
+            };
+            let cells = || self.points.iter().map(|point| &point.cell).filter(is_named);
+            let has_leader = cells().any(|cell| cell.contender.protocol.has_leader());
+
+            let described = cells().filter(|cell| cell.contender.protocol.has_leader() == has_leader);
+            let texts: BTreeSet<String> = described.map(|cell| cell.display_part(part)).collect();
+            if texts.len() == 1 { String::from_iter(texts) } else { display_text(part).to_owned() }
         };
 
         let names: Vec<&mut String> = match chart {

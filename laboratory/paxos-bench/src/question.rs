@@ -1,9 +1,8 @@
 //! Applies a user's overrides (`--set` and `--schedule`) to a scenario. Each overridden setting can have several
 //! values.
 //!
-//! A scenario names its points after the settings that it varies, such as "3 nodes". If the user overrides one of those
-//! settings, the names no longer fit, so the points are named after their settings instead. Duplicate points are
-//! dropped.
+//! A scenario gives its points names such as "3 nodes". They stay only if nothing that they depend on has changed, and
+//! otherwise the points are named after their own settings. Duplicate points are dropped.
 
 mod names;
 
@@ -95,7 +94,9 @@ impl Question {
             // Check all the scenario's points, even those that aren't being measured.
             for Cell { setting, .. } in &all_cells {
                 let overridden = self.apply_combination(setting, &combination, scaling)?;
-                names_are_stale |= changes_varied_field(setting, &overridden, &varied_fields);
+                let changed_fields = differing_fields(&[flatten_fields(setting), flatten_fields(&overridden)]);
+                let mut dependencies = varied_fields.iter().chain(&scenario.names_depend_on);
+                names_are_stale |= dependencies.any(|field| changed_fields.contains(field));
             }
         }
 
@@ -230,6 +231,9 @@ impl Question {
             listed_locations.is_some_and(|(_, locations)| changed.network.regions.len() < locations.split('+').count());
         let explicit_nodes = Some(changed.nodes.clone())
             .filter(|nodes| repeats_location || *nodes != changed.spread_over_regions().nodes);
+        if !repeats_location && !self.is_overridden("nodes") {
+            changed = changed.with_regional_layout_of(original);
+        }
         changed = apply(changed, &|key| key == "nodes")?;
 
         // A node count mustn't undo the locations in a network such as `rtt.csv:Oslo+Rome+Rome`.
@@ -327,15 +331,6 @@ fn fields_behind_names(cells: &[Cell]) -> Vec<String> {
     let mut fields = differing_fields(&settings);
     fields.retain(|field| !field.starts_with("timing.") || varies_within_a_protocol(field));
     fields
-}
-
-/// Returns whether the user changed one of the fields that the scenario varies between its points.
-fn changes_varied_field(original: &Setting, changed: &Setting, varied_fields: &[String]) -> bool {
-    let mut changed_fields = differing_fields(&[flatten_fields(original), flatten_fields(changed)]);
-    if changed_fields.iter().any(|field| field == "network") {
-        changed_fields.extend(["nodes", "clients", "leader"].map(String::from)); // they depend on the network
-    }
-    changed_fields.iter().any(|field| varied_fields.contains(field))
 }
 
 /// Splits a comma-separated list of values. A comma inside brackets or quotes is part of its value.

@@ -26,13 +26,11 @@ impl Experiment {
         let mut tables = self.results.round_trip_tables();
         tables.extend([claims_table(&caption, &self.shown.claims), missing_table]);
 
-        let Scenario { name, title, asks: question, expects, .. } = self.scenario;
-        let mut text = Vec::new();
-        if let Some(change) = self.change() {
-            text.push(format!("The {name} scenario with modified settings. {change}"));
+        let Scenario { name, asks: question, expects, .. } = self.scenario;
+        let mut text = vec![self.introduction()];
+        if !self.results.is_described_by(question) {
             text.push(self.results.setup().join(" "));
         } else {
-            text.push(question.clone());
             text.push(match self.unmeasured_protocols().as_slice() {
                 [] => format!("Expected: {expects}"),
                 names => format!("These results leave out some of the scenario's protocols: {}.", names.join(", ")),
@@ -44,7 +42,7 @@ impl Experiment {
 
         Section {
             name: name.clone(),
-            heading: title.clone(),
+            heading: self.title(),
             text,
             tables: tables.into_iter().filter(|table| !table.rows.is_empty()).collect(),
             figures: self.shown.figures.clone(),
@@ -162,7 +160,7 @@ fn measurements_table(experiment: &Experiment) -> Table {
         [curve_name(point), experiment.results.position_label(point)].into_iter().chain(values).collect()
     };
     let rows = experiment.results.points.iter().filter(|point| point.holds()).map(to_row);
-    table(&experiment.scenario.title, &[&first_headings[..], &metric_headings].concat(), rows)
+    table(&experiment.title(), &[&first_headings[..], &metric_headings].concat(), rows)
 }
 
 /// Formats a number with two decimal places, or with fewer if it is 10 or more. An unknown value is shown as a dash.

@@ -227,8 +227,7 @@ impl Results {
     /// A `--quick` simulation of rising request rates, without overrides, instead measures one rate after another. It
     /// removes the points that follow a curve's first overloaded point, because they only build longer queues.
     ///
-    /// If the length was derived from the user's overrides and turns out to be too short, the point is run again with a
-    /// longer one.
+    /// If a length that the user hasn't set turns out to be too short, the point is run again with a greater one.
     pub fn measure(&mut self, seeds: Range<u64>, stop: &AtomicBool, progress: &(dyn Fn() + Sync)) {
         for point in &mut self.points {
             point.requested_seeds = Some(seeds.clone());

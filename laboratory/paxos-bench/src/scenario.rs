@@ -57,6 +57,9 @@ pub struct Scenario {
     /// The additional overrides for [`Effort::Quick`].
     #[serde(default)]
     quick: String,
+    /// The settings that the names of its panels, points and curves describe, besides those that it varies.
+    #[serde(default)]
+    pub(crate) names_depend_on: Vec<String>,
     /// The parts of the scenario that can be plotted separately.
     #[serde(default = "one_part")]
     panels: Vec<Part>,
@@ -240,9 +243,7 @@ impl Scenario {
                 }
 
                 let mut figure = charts::draw(drawing, name, panel, &panel_results, &predictions);
-                // The predefined caption describes the scenario's own settings and their outcome, so it no longer
-                // applies.
-                if !results.overrides().is_empty() || results.backend.is_real() != self.for_real {
+                if !panel_results.is_described_by(&drawing.says) || results.backend.is_real() != self.for_real {
                     figure.says = format!("The {} scenario with modified settings.", self.name);
                 }
                 figure.notes.extend(self.describe_omission(panel, results));

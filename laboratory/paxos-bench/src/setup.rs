@@ -15,6 +15,8 @@ impl Results {
     /// Returns one sentence for each aspect of the setup. If the rows differ in an aspect, there is a sentence for each
     /// variant, which names the rows that it applies to.
     pub fn setup(&self) -> Vec<String> {
+        // Otherwise the scenario's question describes the faults.
+        let lists_faults = !self.overrides().is_empty() || !self.has_leader();
         let aspects: [Aspect<'_>; 7] = [
             ("Nodes", &|point| Some(describe_nodes(&point.cell.setting, &self.backend))),
             ("Jitter", &|point| describe_jitter(&point.cell)),
@@ -22,7 +24,7 @@ impl Results {
             ("Clients", &|point| Some(describe_clients(&point.cell))),
             ("Reads", &|point| describe_reads(&point.cell)),
             ("Variant", &|point| describe_variant(&point.cell)),
-            ("Faults", &|point| describe_faults(&point.cell).filter(|_| self.has_user_faults())),
+            ("Faults", &|point| describe_faults(&point.cell).filter(|_| lists_faults)),
         ];
 
         let mut lines = Vec::new();
@@ -36,9 +38,10 @@ impl Results {
                 }
             }
 
-            // Rows without reads have no `Reads` sentence, so name the rows unless all of them read.
+            // Rows without reads or faults have no sentence about them, so name the rows unless they all have some.
             for (text, rows) in &groups {
-                let is_common = groups.len() == 1 && (name != "Reads" || rows.len() == self.points.len());
+                let is_common =
+                    groups.len() == 1 && (!["Reads", "Faults"].contains(&name) || rows.len() == self.points.len());
                 if is_common {
                     lines.push(format!("{name}: {text}."));
                 } else {
@@ -218,9 +221,10 @@ fn describe_reads(Cell { contender, setting, .. }: &Cell) -> Option<String> {
 }
 
 /// Describes the faults as the program understood them.
-fn describe_faults(Cell { setting, .. }: &Cell) -> Option<String> {
+fn describe_faults(cell: &Cell) -> Option<String> {
+    let describe_time = |at| if at == 0 { "from the start".to_owned() } else { format!("at {}", format_time(at)) };
     let lines: Vec<_> =
-        setting.faults.iter().map(|(at, fault)| format!("at {}, {}", format_time(*at), fault.describe())).collect();
+        cell.faults().map(|(at, fault)| format!("{}, {}", describe_time(at), fault.describe())).collect();
     (!lines.is_empty()).then(|| lines.join("; "))
 }
 

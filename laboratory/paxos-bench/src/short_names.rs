@@ -109,6 +109,22 @@ impl Setting {
         Self { clients: (0..self.network.regions.len()).collect(), ..self.clone() }.with_node_count(self.nodes.len())
     }
 
+    /// Carries the layout of `original` over to this setting's regions, if it has one node in each of several regions.
+    pub(crate) fn with_regional_layout_of(self, original: &Self) -> Self {
+        let [old_count, new_count] = [original, &self].map(|setting| setting.network.regions.len());
+        if old_count == 1 || !(2..=15).contains(&new_count) || !original.nodes.iter().copied().eq(0..old_count) {
+            return self;
+        }
+
+        let mut changed = self.with_node_count(new_count);
+        if original.clients.len() < old_count {
+            changed.clients = original.clients.iter().map(|region| (*region).min(new_count - 1)).collect();
+        } else if original.workload.clients.is_multiple_of(old_count) {
+            changed.workload.clients = original.workload.clients / old_count * new_count;
+        }
+        changed
+    }
+
     /// Returns a copy of the setting that uses as many of the five built-in regions as the nodes need.
     fn in_built_in_regions(&self) -> Self {
         let region_count = self.nodes.iter().map(|region| region.saturating_add(1)).fold(self.nodes.len(), usize::max);

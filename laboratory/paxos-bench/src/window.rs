@@ -3,7 +3,8 @@
 //!
 //! A scenario's times are chosen for its own network, disks and load. If a user makes any of those slower, the times
 //! must grow too. Otherwise a crash would happen during the warm-up, or the measurement would end before the first
-//! response. The new times are based on an estimate of the latency, so each result is also checked after the run.
+//! response. The new times are based on a rough estimate of the latency, and `checks.rs` decides from the results
+//! whether the measurement was long enough.
 
 mod checks;
 mod estimates;
@@ -14,6 +15,7 @@ use std::time::Duration;
 
 use paxos_catalogue::Protocol;
 
+pub(crate) use self::checks::TooShort;
 use crate::{Arrivals, Fault, Reads, SECOND, Setting, Time};
 
 /// Which times the user has set explicitly. An explicit warm-up or length is never adjusted, and explicit faults move
@@ -36,10 +38,7 @@ impl Setting {
         let needs_stretching = self.last_failure().is_some() && !explicit.faults && failover_ratio > 1.2;
         let stretch = if needs_stretching { failover_ratio.ceil() as u64 } else { 1 };
 
-        let latency = self.estimated_latency();
-        let latency_with_retries = explicit.protocol.map_or(1, |protocol| self.retry_factor(protocol)) * latency;
-        let length_in_latencies =
-            explicit.protocol.map_or(LENGTH_IN_LATENCIES, |protocol| self.length_in_latencies(protocol));
+        let latency = self.typical_latency(explicit.protocol);
 
         // Only a replicated log serves reads separately from writes, so only it needs the warm-up for a mix of both.
         let has_log = !matches!(explicit.protocol, Some(Protocol::Epaxos | Protocol::Cas));
@@ -48,17 +47,14 @@ impl Setting {
             _ if explicit.warm_up => self.warm_up,
             // The warm-up consumes a share of the operations, so keep that share the same.
             Arrivals::Counted(_) if original.is_counted() && self.last_failure().is_none() => {
-                (original.warm_up as f64 * latency as f64 / original.estimated_latency().max(1) as f64) as Time
+                let growth = self.estimated_latency() as f64 / original.estimated_latency().max(1) as f64;
+                round_up((original.warm_up as f64 * growth) as Time)
             }
             Arrivals::Counted(_) => original.warm_up * stretch,
             Arrivals::Closed if needs_mixed_warm_up => {
-                let warm_up_in_latencies = MIXED_WARM_UP_IN_LATENCIES * length_in_latencies / LENGTH_IN_LATENCIES;
-                (original.warm_up * stretch).max(round_up(warm_up_in_latencies * latency))
+                (original.warm_up * stretch).max(round_up(self.mixed_warm_up(explicit.protocol)))
             }
-            _ => {
-                let warm_up_in_latencies = WARM_UP_IN_LATENCIES.min(length_in_latencies / 2);
-                (original.warm_up * stretch).max(round_up(warm_up_in_latencies * latency_with_retries))
-            }
+            _ => (original.warm_up * stretch).max(round_up(WARM_UP_IN_LATENCIES * latency)),
         };
 
         let reschedule = |(at, fault): &(Time, Fault)| {
@@ -76,8 +72,7 @@ impl Setting {
         };
         let adjusted = Self { warm_up, faults: self.faults.iter().map(reschedule).collect(), ..self };
 
-        let min_length = adjusted.min_length(length_in_latencies, latency_with_retries);
-        let length = (original.length * stretch).max(round_up(min_length));
+        let length = (original.length * stretch).max(adjusted.first_length(explicit.protocol));
         if explicit.length { adjusted } else { Self { length, ..adjusted } }
     }
 
@@ -85,41 +80,37 @@ impl Setting {
         self.flaws().any(|flaw| flaw.loss() > 0.0)
     }
 
-    /// Returns the shortest measurement that suits the load, the faults and the message loss.
-    fn min_length(&self, length_in_latencies: u64, latency_with_retries: Time) -> Time {
-        let usual_length = length_in_latencies * latency_with_retries;
+    /// Returns the length of the first attempt at a measurement, which suits the load, the faults and the message loss.
+    pub(crate) fn first_length(&self, protocol: Option<Protocol>) -> Time {
         let length_for_load = match self.workload.arrivals {
             Arrivals::Poisson(rate) | Arrivals::Constant(rate) => {
-                let time_for = |operations: f64| (operations / rate * SECOND as f64) as Time;
-                let length_for_p99 = time_for(MIN_OPERATIONS_FOR_P99 as f64).min(60 * SECOND);
-                usual_length.min(time_for(SUFFICIENT_OPERATIONS)).max(self.length_floor()).max(length_for_p99)
+                let length_for_p99 = (MIN_OPERATIONS_FOR_P99 as f64 / rate * SECOND as f64) as Time;
+                (LENGTH_IN_LATENCIES * self.estimated_latency()).max(length_for_p99.min(60 * SECOND))
             }
-            Arrivals::Closed | Arrivals::Counted(_) => usual_length,
+            Arrivals::Closed | Arrivals::Counted(_) => LENGTH_IN_LATENCIES * self.typical_latency(protocol),
         };
         let length_for_faults =
             self.last_failure().map_or(0, |at| (at + 2 * self.estimated_failover_time()).saturating_sub(self.warm_up));
 
-        length_for_load.max(length_for_faults).max(self.length_for_loss())
+        round_up(length_for_load.max(length_for_faults).max(self.length_for_loss()))
     }
 
-    /// Returns the length below which no number of operations is sufficient. Once all clients are busy, their responses
-    /// come in one burst per operation, so the measurement must span many bursts.
-    pub(crate) fn length_floor(&self) -> Time {
-        round_up(FLOOR_IN_LATENCIES * self.estimated_latency())
-    }
+    /// Returns the estimated latency of an operation in `protocol`, including its retries.
+    fn typical_latency(&self, protocol: Option<Protocol>) -> Time {
+        let Some(protocol) = protocol else { return self.estimated_latency() };
 
-    /// Returns the length of a closed-loop measurement as a multiple of an operation's latency. It is shorter if there
-    /// are many operations, because each one costs CPU time.
-    fn length_in_latencies(&self, protocol: Protocol) -> Time {
-        if self.workload.arrivals != Arrivals::Closed || self.faults.iter().any(|(at, _)| *at > 0) {
-            LENGTH_IN_LATENCIES
-        } else if self.has_near_instant_reads() && (protocol.has_leader() || self.workload.read == Reads::Stale) {
-            MIN_LENGTH_IN_LATENCIES / 2 // even the most distant read takes at most half of the estimate
-        } else if protocol == Protocol::Epaxos && self.retry_factor(protocol) == 1 {
-            FLOOR_IN_LATENCIES // an operation takes one round trip, and rarely the longest
-        } else {
-            (SUFFICIENT_OPERATIONS as u64 / self.workload.clients as u64).clamp(FLOOR_IN_LATENCIES, LENGTH_IN_LATENCIES)
+        // The usual length would hold millions of such reads.
+        if self.has_near_instant_reads() && (protocol.has_leader() || self.workload.read == Reads::Stale) {
+            return self.estimated_latency() / 4;
         }
+        self.retry_factor(protocol) * self.estimated_latency()
+    }
+
+    /// Returns the warm-up for a mix of reads and writes. Clients that receive their responses together also send their
+    /// next requests together, but with such a mix these groups take a long time to form.
+    fn mixed_warm_up(&self, protocol: Option<Protocol>) -> Time {
+        let latency_count = (30_000 / self.workload.clients as u64).clamp(60, 150);
+        latency_count * self.typical_latency(protocol).min(self.estimated_latency())
     }
 
     /// Whether a closed loop consists almost entirely of reads that need no quorum, and some clients are far closer to
@@ -153,7 +144,7 @@ impl Setting {
             }
         };
 
-        let max_length = (4.0 * MAX_OPERATIONS * response_interval) as Time;
+        let max_length = (MAX_LOSSY_OPERATIONS * response_interval) as Time;
         (LOSSY_LENGTH_IN_TIMEOUTS * self.max_election_timeout()).min(max_length)
     }
 
@@ -202,7 +193,7 @@ const fn can_halt_cluster(fault: &Fault) -> bool {
 }
 
 /// Rounds a time up to two significant digits.
-fn round_up(time: Time) -> Time {
+pub(crate) fn round_up(time: Time) -> Time {
     time.next_multiple_of(10_u64.pow(time.max(10).ilog10() - 1))
 }
 
@@ -213,25 +204,14 @@ pub(crate) fn format_time(time: Time) -> String {
 
 /// The usual minimum warm-up, as a multiple of an operation's latency.
 const WARM_UP_IN_LATENCIES: u64 = 5;
-/// The usual minimum length of the measurement, as a multiple of an operation's latency.
-const LENGTH_IN_LATENCIES: u64 = 50;
-/// The length to which a run with many operations is shortened, as a multiple of an operation's latency. One burst of
-/// responses more or less then changes the throughput by at most 5%.
-const FLOOR_IN_LATENCIES: u64 = 20;
-/// The warm-up for a mix of reads and writes. Clients that receive their responses together also send their next
-/// requests together, but with such a mix these groups take a long time to form.
-const MIXED_WARM_UP_IN_LATENCIES: u64 = 150;
+/// The intended length of a measurement, as a multiple of an operation's latency. One burst of responses more or less then
+/// changes the throughput by at most 5%.
+const LENGTH_IN_LATENCIES: u64 = 20;
 /// With message loss, a measurement lasts at least this many election timeouts, memory permitting.
 const LOSSY_LENGTH_IN_TIMEOUTS: u64 = 5;
-/// A closed-loop measurement is rejected if it is shorter than this multiple of the measured mean latency. In an open
-/// loop, only the part of that latency that exceeds the warm-up counts.
-const MIN_LENGTH_IN_LATENCIES: u64 = 10;
 /// The minimum number of operations for a meaningful 99th percentile.
 pub(crate) const MIN_OPERATIONS_FOR_P99: u64 = 500;
-/// A run that would contain more operations than this is shortened, down to [`FLOOR_IN_LATENCIES`].
-const SUFFICIENT_OPERATIONS: f64 = 10_000.0;
-/// A slow node or link extends a run at most to the time that this many operations would take without it. Message loss
-/// may extend it to four times that.
-const MAX_OPERATIONS: f64 = 50_000.0;
+/// Message loss extends a run at most to the time that this many operations would take without it.
+const MAX_LOSSY_OPERATIONS: f64 = 200_000.0;
 /// Caps the estimated latency and each timeout in an estimate at one day, so that their sums can't overflow.
 const MAX_ESTIMATE: Time = 24 * 60 * 60 * SECOND;

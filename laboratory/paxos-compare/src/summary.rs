@@ -15,7 +15,7 @@ const LEGEND: &str = "Columns: median, p90 and p99 are latencies. messages/op an
 
 /// Prints whether each of the scenario's expected results held, followed by any invalid points and warnings.
 pub(super) fn print_findings(experiment: &Experiment) {
-    say(format!("{}: {}", experiment.scenario.name, experiment.scenario.title));
+    say(format!("{}: {}", experiment.scenario.name, experiment.title()));
 
     // A scenario that the user has modified has no expected results, so print its measurements instead.
     if experiment.shown.claims.is_empty() {
@@ -31,7 +31,7 @@ pub(super) fn print_findings(experiment: &Experiment) {
 }
 
 /// Prints one line for a scenario, followed by its failures.
-pub(super) fn print_status(Experiment { scenario, results, shown }: &Experiment) {
+pub(super) fn print_status(experiment @ Experiment { scenario, results, shown }: &Experiment) {
     let points = &results.points;
     let valid_count = points.iter().filter(|point| point.holds()).count();
     let confirmed = shown.claims.iter().filter(|claim| claim.held).count();
@@ -41,7 +41,7 @@ pub(super) fn print_status(Experiment { scenario, results, shown }: &Experiment)
     } else {
         format!("{confirmed} of {} results as expected", shown.claims.len())
     };
-    say(format!("{:13} {:38} {status}", scenario.name, scenario.title));
+    say(format!("{:13} {:38} {status}", scenario.name, experiment.title()));
 
     for claim in shown.claims.iter().filter(|claim| !claim.held) {
         say(format!("  no   {}: {}", claim.says, claim.found));

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use crate::{Cell, cell::number_in_label};
+use crate::{Cell, Setting, cell::number_in_label, change::key_of};
 
 /// A point with the user's overrides applied.
 pub(super) struct OverriddenPoint {
@@ -42,16 +42,18 @@ pub(super) fn name_by_settings(points: &[OverriddenPoint], varied_keys: &[String
 
         let user_names =
             combination.iter().filter(|change| varied_keys.iter().any(|key| change.starts_with(key))).cloned();
-        let scenario_names: Vec<String> = if names_are_stale {
+        let (axis_names, curve_names) = if names_are_stale {
             names_from_fields(&points[index], points)
         } else {
             let position = if has_axis { cell.label_or_position() } else { cell.label.clone() };
-            [cell.panel.clone(), position].into_iter().filter(|name| !name.is_empty()).collect()
+            ([cell.panel.clone(), position].into_iter().filter(|name| !name.is_empty()).collect(), Vec::new())
         };
 
-        let mut names = user_names.chain(scenario_names);
-        let label = names.next().unwrap_or_else(|| combination.join(" "));
-        let series_suffix: String = names.map(|name| format!(", {name}")).collect();
+        // A label that all protocols share can't name a role that only some of them have.
+        let shared_changes = combination.iter().filter(|change| !["leader", "workload.ask"].contains(&key_of(change)));
+        let mut names = user_names.chain(axis_names);
+        let label = names.next().unwrap_or_else(|| shared_changes.cloned().collect::<Vec<_>>().join(" "));
+        let series_suffix: String = names.chain(curve_names).map(|name| format!(", {name}")).collect();
         cells.push(Cell {
             panel: String::new(),
             series: format!("{}{series_suffix}", if names_are_stale { cell.contender.title } else { &cell.series }),
@@ -70,19 +72,29 @@ pub(super) fn name_by_settings(points: &[OverriddenPoint], varied_keys: &[String
     cells
 }
 
-/// Returns a name such as `batch=16` for each field of `point` that the scenario varies. The fields that vary along the
-/// point's curve come first, so that they stay on the horizontal axis.
-fn names_from_fields(point: &OverriddenPoint, points: &[OverriddenPoint]) -> Vec<String> {
-    let siblings = || points.iter().filter(|other| other.combination == point.combination);
-    let mut varied_fields = differing_fields(&siblings().map(|other| other.fields.clone()).collect::<Vec<_>>());
-    // Scenarios choose this per protocol, so it never tells two rows apart. A remark says which rows use one node.
-    varied_fields.retain(|field| field != "workload.ask");
+/// Returns a name such as `batch=16` for each field of `point` that the scenario varies, unless its protocol ignores
+/// it. The first list has those that vary along the point's curve, and the second has the others.
+fn names_from_fields(point: &OverriddenPoint, points: &[OverriddenPoint]) -> (Vec<String>, Vec<String>) {
+    let varied_among = |is_selected: &dyn Fn(&Cell) -> bool| {
+        let siblings = points.iter().filter(|other| other.combination == point.combination && is_selected(&other.cell));
+        differing_fields(&siblings.map(|other| other.fields.clone()).collect::<Vec<_>>())
+    };
+    let axis_fields = varied_among(&|other| other.series == point.cell.series);
+    let distinguishing_fields = varied_among(&|other| other.contender.name == point.cell.contender.name);
 
-    let curve = siblings().filter(|other| other.cell.series == point.cell.series);
-    let axis_fields = differing_fields(&curve.map(|other| other.fields.clone()).collect::<Vec<_>>());
-    varied_fields.sort_by_key(|field| !axis_fields.contains(field));
+    let mut curve_fields = varied_among(&|_| true);
+    curve_fields.retain(|field| {
+        // A single proposer is worth naming only for its place. A remark says which rows have one.
+        let Setting { workload, network, .. } = &point.cell.setting;
+        let is_placeless_proposer = field == "workload.ask" && (workload.ask.is_none() || network.regions.len() == 1);
+        let has_effect = !point.cell.ignores(field) && !is_placeless_proposer;
+        !axis_fields.contains(field) && (has_effect || distinguishing_fields.contains(field))
+    });
 
-    varied_fields.into_iter().map(|field| format!("{field}={}", format_value(&point.fields[&field]))).collect()
+    let to_names = |fields: Vec<String>| {
+        fields.into_iter().map(|field| format!("{field}={}", format_value(&point.fields[&field]))).collect()
+    };
+    (to_names(axis_fields), to_names(curve_fields))
 }
 
 /// Returns the index of `item` in `items`, appending it first if it is missing.

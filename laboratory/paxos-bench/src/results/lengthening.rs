@@ -2,34 +2,39 @@
 //! the latency, and a wrong estimate should neither cost the user a result nor make it imprecise.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     ops::Range,
     sync::atomic::{AtomicBool, Ordering::Relaxed},
 };
 
 use super::{Measured, Missing, Results};
 use crate::{
-    Setting,
-    window::{ExplicitSettings, format_time},
+    Setting, Time,
+    window::{TooShort, format_time, round_up},
 };
 
 impl Results {
-    /// Marks the points whose measurement is too short as failed, unless repeating these `seeds` and the saved ones
-    /// with a longer one gives a result. Simulated points are also repeated if their results are imprecise. A length
-    /// that the user has set is never changed.
+    /// Repeats these `seeds` and the saved ones with a longer measurement until it is long enough, and marks a point as
+    /// failed if that costs too much. Simulated points with overrides are also repeated if their results are imprecise.
+    ///
+    /// A length that the user has set is never changed. The point then fails, and the repetitions only find a length to
+    /// recommend.
     pub(super) fn check_lengths(&mut self, seeds: &Range<u64>, stop: &AtomicBool) {
         let is_overridden = |key| self.overridden_keys().contains(&key);
-        let explicit = ExplicitSettings { warm_up: is_overridden("warm_up"), ..ExplicitSettings::default() };
-        let keeps_keys = self.backend.is_real() || is_overridden("workload.keys") || is_overridden("workload");
-        let is_derived = !self.overrides().is_empty() && !is_overridden("length");
         let is_real = self.backend.is_real();
+        let is_derived = !is_overridden("length");
+        let keeps_keys = is_real || is_overridden("workload.keys") || is_overridden("workload");
+        let keeps_warm_up = !is_derived || is_overridden("warm_up");
+        let wants_precision = is_derived && !is_real && !self.overrides().is_empty();
 
         let saved_seeds = self.points.iter().flat_map(|point| point.saved_seeds.iter().copied());
         let all_seeds: BTreeSet<u64> = seeds.clone().chain(saved_seeds).collect();
 
         // Every repetition at least doubles the length, so the cost of the next one eventually ends the loop.
         let mut imprecise_points = Vec::new();
-        loop {
+        let mut rejected_points = BTreeMap::new();
+        let mut is_any_lengthened = true;
+        while is_any_lengthened {
             self.run_cells(&|_| true, all_seeds.iter().copied(), stop, &|| {});
 
             // After an interruption, imprecise runs are better than none.
@@ -39,50 +44,57 @@ impl Results {
                 }
             }
 
-            let mut is_any_lengthened = false;
+            is_any_lengthened = false;
             for (index, point) in self.points.iter_mut().enumerate().filter(|(_, point)| point.holds()) {
-                let Err(mut reason) = point.cell.setting.check_runs(&point.all_runs()) else {
-                    if is_derived
-                        && !is_real
-                        && !stop.load(Relaxed)
-                        && let Some(longer) = point.precise_setting()
-                    {
+                match point.check_length(is_real) {
+                    Ok(()) if wants_precision && !stop.load(Relaxed) => {
+                        let Some(longer) = point.precise_setting() else { continue };
                         imprecise_points.push((index, point.clone()));
                         point.start_over(longer);
-                        is_any_lengthened = true;
                     }
-                    continue;
-                };
-
-                if is_derived && !point.cell.setting.is_counted() {
-                    let Err(obstacle) = point.lengthen(explicit, keeps_keys, is_real) else {
-                        is_any_lengthened = true;
-                        continue;
-                    };
-                    reason = format!("{reason} ({obstacle})");
+                    Ok(()) => continue,
+                    Err(TooShort { reason, .. }) if point.cell.setting.is_counted() => {
+                        let advice = "use more operations or a shorter warm_up";
+                        point.missing = Some(Missing::Failed(format!("{reason}: {advice}")));
+                    }
+                    Err(TooShort { reason, next_length }) => {
+                        if !is_derived {
+                            rejected_points.entry(index).or_insert_with(|| (point.clone(), reason.clone()));
+                        }
+                        if let Err(obstacle) = point.lengthen(next_length, keeps_warm_up, keeps_keys, is_real) {
+                            point.missing = Some(Missing::Failed(format!("{reason}: {obstacle}")));
+                        }
+                    }
                 }
-                point.missing = Some(Missing::Failed(reason));
+                is_any_lengthened |= point.is_unmeasured();
             }
+        }
 
-            if !is_any_lengthened {
-                return;
-            }
+        for (index, (rejected, reason)) in rejected_points {
+            let longer = &self.points[index];
+            let advice = format!("{reason}: use --set length={}", format_time(longer.cell.setting.length));
+            let missing = longer.missing.clone().unwrap_or(Missing::Failed(advice));
+            self.points[index] = Measured { missing: Some(missing), ..rejected };
         }
     }
 }
 
 impl Measured {
-    /// Discards the runs and lengthens the measurement, or says why a longer run isn't practical.
-    fn lengthen(&mut self, explicit: ExplicitSettings, keeps_keys: bool, is_real: bool) -> Result<(), String> {
+    /// Discards the runs and sets a greater `length`, or says why such a run isn't practical.
+    fn lengthen(&mut self, length: Time, keeps_warm_up: bool, keeps_keys: bool, is_real: bool) -> Result<(), String> {
         let protocol = self.cell.contender.protocol;
-        let runs = self.all_runs();
 
-        let mut longer = self.cell.setting.lengthened(&runs, explicit);
+        let mut longer = Setting { length, ..self.cell.setting.clone() };
+        // The warm-up came from the same estimate, but a longer one could move a fault out of the measurement.
+        if !keeps_warm_up && !self.has_timed_faults() {
+            let growth = length as f64 / self.cell.setting.length as f64;
+            longer.warm_up = round_up((growth * longer.warm_up as f64) as Time);
+        }
         if !keeps_keys {
             longer = longer.with_keys_that_fit(protocol).unwrap_or(longer);
         }
-        longer.check_cost(protocol, &runs, is_real).map_err(|reason| {
-            format!("the run wasn't repeated with a length of {}, because {reason}", format_time(longer.length))
+        longer.check_cost(protocol, &self.all_runs(), is_real).map_err(|reason| {
+            format!("try --set length={} (the run wasn't repeated with it, because {reason})", format_time(length))
         })?;
 
         self.start_over(longer);

@@ -11,7 +11,11 @@ use serde::Deserialize;
 use super::{Drawing, THEORY_HUE, machine, notes::annotate, regions};
 use crate::{
     Arrivals, Cell, Costs, Estimate, Fault, MILLISECOND, Measured, Results, Run, SECOND, Setting, Statistic, Time,
-    Timing, cell::number_in_label, names::join_non_empty, scope::Quantity, statistics::statistic,
+    Timing,
+    cell::number_in_label,
+    names::{join_non_empty, with_details},
+    scope::Quantity,
+    statistics::statistic,
 };
 
 /// The type of chart in a figure.
@@ -65,7 +69,7 @@ pub(super) fn draw(
         }
         Form::Limited => {
             let mut curves = results.curves(plotted);
-            curves.push(link_capacity_curve(results));
+            curves.extend(results.has_leader().then(|| link_capacity_curve(results)));
             line_chart(curves, Vec::new())
         }
         Form::Paths => {
@@ -87,11 +91,23 @@ pub(super) fn draw(
         Form::Own => return main_custom_figure(name, results),
     };
 
-    let figure = Figure::new(name, &drawing.title.replace("{panel}", panel), &drawing.caption(results), chart);
+    let figure = Figure::new(name, &drawing.title(panel, results), &drawing.caption(results), chart);
     annotate(figure, drawing.drawn_results(results), &drawing.plotted_quantities())
 }
 
 impl Drawing {
+    /// Returns the figure's own title if it holds, and otherwise one that names the quantity and the panel.
+    fn title(&self, panel: &str, results: &Results) -> String {
+        if results.is_described_by(&self.title) {
+            return self.title.replace("{panel}", panel);
+        }
+
+        let quantity = if matches!(self.chart, Form::Distribution) { &self.x.label } else { &self.y.label };
+        let (initial, rest) = quantity.split_at(usize::from(!quantity.starts_with("p99")));
+        let panel = results.main_cell().map(|cell| cell.display(panel)).unwrap_or_default();
+        with_details(&(initial.to_uppercase() + rest), &panel)
+    }
+
     /// Returns the caption, without the sentences about protocols that have no valid point in `results`.
     fn caption(&self, results: &Results) -> String {
         let is_drawn = |name: &str| results.valid_points().any(|point| point.cell.contender.name == name);
@@ -230,10 +246,10 @@ fn first_setting(results: &Results) -> Option<&Setting> {
 
 /// Marks the shortest and longest election timeout, if the leader crashes and all points have the same timeouts.
 fn election_timeout_marks(results: &Results) -> Vec<Mark> {
-    let crashes_leader = |setting: &&Setting| setting.faults.iter().any(|(_, fault)| *fault == Fault::CrashLeader);
+    let crashes_leader = |cell: &&Cell| cell.faults().any(|(_, fault)| fault == Fault::CrashLeader);
     let has_common_timing =
-        |first: &&Setting| results.points.iter().all(|point| point.cell.setting.timing == first.timing);
-    let Some(setting) = first_setting(results).filter(crashes_leader).filter(has_common_timing) else {
+        |cell: &&Cell| results.points.iter().all(|point| point.cell.setting.timing == cell.setting.timing);
+    let Some(Cell { setting, .. }) = results.main_cell().filter(crashes_leader).filter(has_common_timing) else {
         return Vec::new();
     };
 
@@ -242,18 +258,18 @@ fn election_timeout_marks(results: &Results) -> Vec<Mark> {
     marks.map(|(at, text)| Mark { x: at as f64 / MILLISECOND as f64, text: text.into() }).into()
 }
 
-/// Marks the leader's crash and its restart on a timeline.
+/// Marks the crashes and restarts on a timeline.
 fn fault_marks(results: &Results) -> Vec<Mark> {
-    let Some(Setting { faults, warm_up, .. }) = first_setting(results) else { return Vec::new() };
-    let to_mark = |(at, fault): &(Time, Fault)| {
+    let Some(cell) = results.main_cell() else { return Vec::new() };
+    let to_mark = |(at, fault): (Time, Fault)| {
         let text = match fault {
-            Fault::CrashLeader => "the leader crashes",
-            Fault::Restart | Fault::RestartOne(_) => "the node restarts",
+            Fault::CrashLeader | Fault::Crash(_) => fault.describe(),
+            Fault::Restart | Fault::RestartOne(_) => "the node restarts".to_owned(),
             _ => return None,
         };
-        Some(Mark { x: (*at as f64 - *warm_up as f64) / SECOND as f64, text: text.into() })
+        Some(Mark { x: (at as f64 - cell.setting.warm_up as f64) / SECOND as f64, text })
     };
-    faults.iter().filter_map(to_mark).collect()
+    cell.faults().filter_map(to_mark).collect()
 }
 
 /// The name suffixes of the extra figures that [`custom_figures`] can draw.

@@ -3,7 +3,7 @@
 use paxos_catalogue::Protocol;
 use paxos_kv::MAX_SESSIONS;
 
-use super::{LENGTH_IN_LATENCIES, MAX_ESTIMATE, MAX_OPERATIONS};
+use super::MAX_ESTIMATE;
 use crate::{Arrivals, Costs, Fault, Flaw, SECOND, Setting, Time};
 
 impl Setting {
@@ -33,7 +33,7 @@ impl Setting {
             _ => 1.0,
         };
         let max_slowdown = self.faults.iter().map(slowdown).fold(1.0, f64::max);
-        let max_stretch = (MAX_OPERATIONS / (LENGTH_IN_LATENCIES as f64 * self.workload.clients as f64)).max(1.0);
+        let max_stretch = (MAX_STRETCH_WITH_ONE_CLIENT / self.workload.clients as f64).max(1.0);
         let with_slow_nodes = base_latency * max_slowdown.min(max_stretch);
 
         // The same applies to a single impaired link, unless a fixed rate limits the number of operations.
@@ -164,6 +164,8 @@ impl Setting {
     }
 }
 
+/// The factor by which a slow node or link can raise the estimated latency. More clients share this factor.
+const MAX_STRETCH_WITH_ONE_CLIENT: f64 = 1_000.0;
 /// The retry factor of CASPaxos if proposers collide. It doesn't grow with the number of nodes, because a longer run
 /// has finished phase 1 for more keys, which would make a larger cluster look faster.
 const CAS_RETRY_FACTOR: Time = 6;

@@ -2,9 +2,7 @@
 
 use paxos_catalogue::Protocol;
 
-use super::{
-    ExplicitSettings, FLOOR_IN_LATENCIES, MAX_ESTIMATE, MIN_LENGTH_IN_LATENCIES, MIN_OPERATIONS_FOR_P99, round_up,
-};
+use super::{ExplicitSettings, LENGTH_IN_LATENCIES, MAX_ESTIMATE, MIN_OPERATIONS_FOR_P99, round_up};
 use crate::{Fault, Setting, Time};
 
 impl Setting {
@@ -25,10 +23,8 @@ impl Setting {
     /// overrides.
     pub(crate) fn has_shortened_length(&self, protocol: Protocol, scenario_length: Time) -> bool {
         self.with_possible_keys().iter().any(|setting| {
-            let latency_with_retries = setting.retry_factor(protocol) * setting.estimated_latency();
-            let usual_length = setting.min_length(setting.length_in_latencies(protocol), latency_with_retries);
             setting.length_for_large_values(protocol) == Some(self.length)
-                && self.length < round_up(usual_length).max(scenario_length)
+                && self.length < setting.first_length(Some(protocol)).max(scenario_length)
         })
     }
 
@@ -63,12 +59,11 @@ impl Setting {
         let min_operations = if self.is_open_loop() {
             2.0 * MIN_OPERATIONS_FOR_P99 as f64
         } else {
-            FLOOR_IN_LATENCIES as f64 * self.workload.clients as f64
+            LENGTH_IN_LATENCIES as f64 * self.workload.clients as f64
         };
         let operations = (SUFFICIENT_BYTES / self.workload.payload.max(1) as f64).max(min_operations);
         let length_for_load = (operations * self.operation_interval(protocol)).min(MAX_ESTIMATE as f64) as Time;
-        let length_for_delays = (MIN_LENGTH_IN_LATENCIES * self.estimated_latency())
-            .max(FLOOR_IN_LATENCIES * self.latency_without_values(protocol));
+        let length_for_delays = LENGTH_IN_LATENCIES * self.latency_without_values(protocol);
         // A lost value has to be sent again, which the estimate leaves out.
         let length_for_loss = if self.has_loss() { self.length_for_loss().max(2 * length_for_load) } else { 0 };
         let last_fault = self.faults.iter().map(|(at, _)| *at).max();

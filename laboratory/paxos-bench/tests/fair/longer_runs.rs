@@ -41,10 +41,10 @@ fn a_row_that_depends_on_its_length_says_so() {
 }
 
 #[test]
-fn the_users_own_length_is_kept_and_gets_a_warning_if_it_cuts_the_bursts() {
-    let experiment = run_first_point("custom", "multi", "rate=12000 network=50ms length=420ms");
+fn the_users_own_length_is_kept_and_gets_a_warning_if_it_is_imprecise() {
+    let experiment = run_first_point("custom", "multi", "rate=200 length=100ms");
 
-    assert!(first_point_statistic(&experiment, "answered") > 13_000.0);
+    assert_eq!(experiment.results.points[0].cell.setting.length, 100 * paxos_bench::MILLISECOND);
     assert!(experiment.warnings().concat().contains("The throughput depends on the run length"));
 }
 

@@ -159,11 +159,15 @@ fn table_is_compact() {
 
 #[test]
 fn single_proposers_do_not_get_in_the_way_of_overrides() {
-    let regions = scenario("regions").unwrap();
     let overrides = Question::new(&["nodes=1,3".to_owned()], None).unwrap();
-    let cells = overrides.points(regions, regions.cells(Effort::Quick)).unwrap();
+    let names_proposer = |name| {
+        let scenario = scenario(name).unwrap();
+        let cells = overrides.points(scenario, scenario.cells(Effort::Quick)).unwrap();
+        cells.iter().any(|cell| cell.series.contains("workload.ask"))
+    };
 
-    assert!(cells.iter().all(|cell| !cell.series.contains("workload.ask")));
+    assert!(!names_proposer("rate"));
+    assert!(names_proposer("regions"), "its place matters");
 }
 
 #[test]
@@ -195,7 +199,7 @@ fn unanswered_operations_count_as_overload_and_have_no_latency() {
 #[test]
 fn no_region_has_a_latency_if_some_operations_are_unanswered() {
     // Unlike above, many operations start, so each region has recorded some times.
-    let experiment = run_with_trials("custom", "multi", "rate=1000 network=regions batch=1");
+    let experiment = run_with_trials("custom", "multi", "rate=1000 network=regions batch=1 timing.patience=60s");
     let run = &experiment.results.points[0].runs[0];
     assert!(run.number(Metric::Unanswered) > 0.0 && run.places.iter().all(|times| !times.is_empty()));
     assert!(!experiment.table(FROM_DUE_TIME).contains("by region"));

@@ -6,7 +6,9 @@ use paxos_bench::{Archive, Backend, Effort, Experiment, MILLISECOND, Results, ch
 use rand::{RngExt, SeedableRng, seq::IndexedRandom};
 use rand_chacha::ChaCha8Rng;
 
-use crate::{PARTIAL_SCENARIO, first_point_statistic, run_first_point, scenario_points, set_options};
+use crate::{
+    PARTIAL_SCENARIO, first_point_statistic, repeat_first_point, run_first_point, scenario_points, set_options,
+};
 
 /// Plans one point whose length is `length_ms`, as if the estimate of its latency were far too low.
 fn plan_with_length(changes: &str, length_ms: u64) -> Results {
@@ -42,10 +44,12 @@ fn no_throughput_exceeds_the_clients_divided_by_the_least_latency() {
     }
 }
 
-/// Each sync takes 250 ms, which is longer than the scenario's own measurement.
+/// Each sync takes 250 ms, which is longer than the scenario's own measurement. A single run switches between two
+/// rhythms of batches that differ by a quarter, so this compares medians, as `bench` reports them.
 #[test]
 fn slow_disks_lengthen_an_overloaded_run() {
-    let throughput = |changes: &str| first_point_statistic(&run_first_point("custom", "multi", changes), "answered");
+    let throughput =
+        |changes: &str| first_point_statistic(&repeat_first_point(3, "custom", "multi", changes), "answered");
     let faults = [1, 2, 3].map(|node| format!(r#"["20ms",{{"slow-disk":[{node},1000]}}]"#)).join(",");
 
     for slowdown in ["slow-disk=1:1000 slow-disk=2:1000 slow-disk=3:1000", &format!("faults=[{faults}]")] {
@@ -68,11 +72,12 @@ fn a_row_that_cannot_afford_to_outlast_its_operations_is_void() {
     assert!(points[1].why().starts_with("void: operations this slow need a measurement of"), "{}", points[1].why());
 }
 
+/// The estimate doesn't know that only a few of these values fit in a batch, so each write takes five times as long.
 #[test]
-fn the_estimate_allows_for_the_size_limit_of_a_batch() {
-    let changes = "value=128KiB network=50ms";
-    let planned = scenario_points("custom", "multi", changes).remove(0).setting;
-    assert_eq!(run_first_point("custom", "multi", changes).results.points[0].cell.setting, planned);
+fn a_run_outlasts_operations_that_the_size_limit_of_a_batch_slows_down() {
+    let experiment = run_first_point("custom", "multi", "value=128KiB network=50ms");
+    let length_ms = experiment.results.points[0].cell.setting.length / MILLISECOND;
+    assert!(length_ms as f64 >= 10.0 * first_point_statistic(&experiment, "p50"));
 }
 
 #[test]
@@ -90,6 +95,41 @@ fn a_derived_length_that_is_too_short_is_raised() {
 fn the_users_own_length_is_never_raised() {
     let point = measure(plan_with_length("network=50ms clients=2 length=500ms", 500)).results.points.remove(0);
     assert!(point.why().starts_with("void: 500ms is too short"), "{}", point.why());
+}
+
+/// In each of these, the responses come in bursts that are far apart for the length.
+#[test]
+fn a_length_that_cuts_the_bursts_is_void_and_names_one_that_works() {
+    for (changes, length_ms, expected_throughput) in [
+        ("rate=1000 network=500ms", 500, 1_000.0),
+        ("rate=5000 network=100ms", 100, 5_000.0),
+        ("rate=12000 network=50ms", 420, 12_000.0),
+    ] {
+        let results = measure(plan_with_length(&format!("{changes} length={length_ms}ms"), length_ms)).results;
+        assert_eq!(results.points[0].cell.setting.length, length_ms * MILLISECOND);
+
+        let why = results.points[0].why();
+        let (_, advice) = why.split_once("use --set ").expect(&why);
+        let throughput =
+            first_point_statistic(&run_first_point("custom", "multi", &format!("{changes} {advice}")), "answered");
+        assert!((0.9..1.1).contains(&(throughput / expected_throughput)), "{changes} {advice}: {throughput}");
+    }
+}
+
+/// The measurement starts at 50 ms.
+#[test]
+fn it_hardly_matters_on_which_side_of_the_warm_ups_end_the_disks_become_slow() {
+    let [before, after] = ["49ms", "50ms"].map(|at| {
+        let faults = format!(r#"faults=[["{at}",{{"slow-disk":[2,400]}}],["{at}",{{"slow-disk":[3,400]}}]]"#);
+        first_point_statistic(&run_first_point("custom", "multi", &format!("rate=5000 {faults}")), "answered")
+    });
+    assert!((0.85..1.15).contains(&(after / before)), "{before}, {after}");
+}
+
+#[test]
+fn a_derived_warm_up_is_a_round_number() {
+    let warm_up = scenario_points("regions", "multi", "network=../../examples/rtt.csv disk=7ms")[0].setting.warm_up;
+    assert!(warm_up.is_multiple_of(100 * MILLISECOND), "{warm_up}");
 }
 
 #[test]
