@@ -11,6 +11,7 @@ use std::{
     path::Path,
 };
 
+use paxos_codec::encode_long;
 use paxos_host::{cluster_id::ClusterId, start::RESTORE_DIRECTORY};
 use paxos_process::NodeSet;
 use paxos_wal::{WalError, create_directory, private_file, sync_directory};
@@ -32,7 +33,7 @@ impl Seed {
     }
 
     /// Creates the data for one of the founding `members` in `directory`, with `records` as its log. If the call is
-    /// interrupted, it can be retried.
+    /// interrupted, it can be retried. It also succeeds if an earlier call has created exactly this data.
     ///
     /// `write_programs` may write the file `programs` to the staging directory that it is given. That file is then put
     /// in place before the log.
@@ -50,7 +51,11 @@ impl Seed {
         write_programs: impl FnOnce(&Path) -> io::Result<()>,
     ) -> Result<(), StoreError> {
         let write_error = |error| WalError::Io { action: "write to", path: directory.to_owned(), error };
-        create_directory(directory).and_then(|()| check_unused(directory)).map_err(write_error)?;
+        let cluster_id = ClusterId::with_shared_mark(members, self.0);
+        let is_installed = has_exactly(directory, &identity, &cluster_id, &records);
+        if !is_installed {
+            create_directory(directory).and_then(|()| check_unused(directory)).map_err(write_error)?;
+        }
 
         // Take the same lock as a running node, to keep other programs out of the directory.
         let lock = private_file()
@@ -63,6 +68,9 @@ impl Seed {
             TryLockError::WouldBlock => WalError::InUse { directory: directory.to_owned() },
             TryLockError::Error(error) => write_error(error),
         })?;
+        if is_installed {
+            return Ok(finish_installation(directory, &lock).map_err(write_error)?);
+        }
         check_unused(directory).map_err(write_error)?; // another process may have held the lock since the first check
 
         // Write the log and its metadata files to the staging directory.
@@ -75,7 +83,7 @@ impl Seed {
             // Register the node as a new member, so that its peers will tell it if it had other data in this cluster
             // before.
             KnownNodes::open(&staging, node, Origin::NewCluster).map_err(write_error)?;
-            cluster_file::write(&ClusterId::with_shared_mark(members, self.0), &staging).map_err(write_error)?;
+            cluster_file::write(&cluster_id, &staging).map_err(write_error)?;
             // Write the `founding-member` marker.
             Ok(create_founding_marker(&staging).map_err(write_error)?)
         });
@@ -91,6 +99,22 @@ impl Seed {
         // Compare it with the ID that the same members would have derived from this seed.
         stored_id.is_some_and(|id| id.contradicts(&ClusterId::with_shared_mark(id.nodes(), self.0)))
     }
+}
+
+/// Whether `directory` has the given identity, cluster ID and log. Data that can't be read counts as different.
+fn has_exactly<R: Serialize + DeserializeOwned>(
+    directory: &Path,
+    identity: &Identity,
+    cluster_id: &ClusterId,
+    records: &[R],
+) -> bool {
+    let is_same =
+        |(ours, stored): (&R, &R)| matches!((encode_long(ours), encode_long(stored)), (Ok(a), Ok(b)) if a == b);
+
+    Identity::read(directory).is_ok_and(|stored| stored == *identity)
+        && cluster_file::read(directory).is_ok_and(|stored| stored.as_ref() == Some(cluster_id))
+        && Store::<R>::read(directory)
+            .is_ok_and(|stored| stored.len() == records.len() && records.iter().zip(&stored).all(is_same))
 }
 
 /// Checks that `directory` is empty, apart from `lost+found`, an empty lock file and anything that an interrupted
@@ -112,7 +136,6 @@ fn check_unused(directory: &Path) -> io::Result<()> {
 /// Removes the files that an interrupted [`Seed::create`] has left behind. An empty staging directory remains, which
 /// keeps a node from starting here without the records.
 fn remove_leftovers(directory: &Path) -> io::Result<()> {
-    let ignore_not_found = |error: io::Error| if error.kind() == ErrorKind::NotFound { Ok(()) } else { Err(error) };
     for file in METADATA_FILES {
         fs::remove_file(directory.join(file)).or_else(ignore_not_found)?;
     }
@@ -126,23 +149,37 @@ fn remove_leftovers(directory: &Path) -> io::Result<()> {
 }
 
 /// Moves the staged files up into `directory`, the log last, and then releases `lock`.
-fn install_staged_files(directory: &Path, mut lock: &File) -> io::Result<()> {
+fn install_staged_files(directory: &Path, lock: &File) -> io::Result<()> {
     let staging = directory.join(RESTORE_DIRECTORY);
     for file in METADATA_FILES.into_iter().chain(["wal"]) {
         if file == PROGRAMS_FILE && !staging.join(file).try_exists()? {
             continue;
         }
 
-        fs::rename(staging.join(file), directory.join(file))?;
         sync_directory(directory)?;
+        fs::rename(staging.join(file), directory.join(file))?;
     }
 
+    finish_installation(directory, lock)
+}
+
+/// Takes whichever steps remain once the log is in place, and then releases `lock`.
+fn finish_installation(directory: &Path, mut lock: &File) -> io::Result<()> {
+    let staging = directory.join(RESTORE_DIRECTORY);
+    sync_directory(directory)?;
+
     // The lock file also records the log's length, which lets the node reject an incomplete copy of the directory.
-    lock.write_all(&fs::read(staging.join("lock"))?)?;
+    if lock.metadata()?.len() == 0 && staging.try_exists()? {
+        lock.write_all(&fs::read(staging.join("lock"))?)?;
+    }
     lock.sync_all()?;
 
-    fs::remove_dir_all(staging)?;
+    fs::remove_dir_all(staging).or_else(ignore_not_found)?;
     lock.unlock()
+}
+
+fn ignore_not_found(error: io::Error) -> io::Result<()> {
+    if error.kind() == ErrorKind::NotFound { Ok(()) } else { Err(error) }
 }
 
 /// The files that accompany the log in a data directory.

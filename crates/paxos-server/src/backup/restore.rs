@@ -8,7 +8,7 @@
 //! - Its *cluster ID* is derived from the backup's checksum, so nodes that were restored from different backups reject
 //!   each other.
 
-use std::{io, path::Path};
+use std::{io, net::SocketAddr, path::Path};
 
 use paxos_kv::{Custom, Machine, Program, StateMachine};
 use paxos_node::{Identity, Store, StoreError};
@@ -35,7 +35,7 @@ impl Backup {
     /// # Errors
     ///
     /// Fails if `cluster` is the old cluster's name, if `node` isn't a member, if the protocol doesn't support backups,
-    /// if the backup is of the coordination service, or if the directory isn't empty or can't be written.
+    /// if the backup is of the coordination service, or if the directory has other data or can't be written.
     pub fn restore(
         &self,
         directory: &Path,
@@ -89,7 +89,7 @@ impl Backup {
     /// # Errors
     ///
     /// Fails if the protocol doesn't support backups, if the backup is of the coordination service, if the directory
-    /// already contains a cluster, or if the cluster can't be created.
+    /// already contains another cluster, or if the cluster can't be created.
     pub fn restore_local(
         &self,
         directory: &Path,
@@ -102,13 +102,25 @@ impl Backup {
         if !protocol.has_leader() {
             return Err(BackupError::Protocol);
         }
-        if LocalCluster::exists(directory) {
-            return Err(BackupError::Exists(directory.to_owned()));
-        }
 
-        let restore_node = |cluster: &LocalCluster, id| {
+        let restore_node = |cluster: &LocalCluster, id| -> anyhow::Result<()> {
             Ok(self.restore(&cluster.data(id), id, &cluster.name, protocol, &cluster.quorums()?)?)
         };
+
+        // An earlier call may have been interrupted just after it had created the cluster. Restoring a node that has a
+        // log succeeds only if it has exactly this data.
+        if LocalCluster::exists(directory) {
+            let is_this_restore = |cluster: &LocalCluster| {
+                let first_port = cluster.members.values().next().map(SocketAddr::port);
+                (cluster.protocol, cluster.rule, cluster.members.len()) == (protocol, rule, node_count.into())
+                    && port.is_none_or(|port| first_port == Some(port))
+                    && cluster.members.keys().all(|id| cluster.data(*id).join("wal").exists())
+                    && cluster.members.keys().all(|id| restore_node(cluster, *id).is_ok())
+            };
+            let cluster = LocalCluster::open(directory).ok().filter(is_this_restore);
+            return cluster.ok_or_else(|| BackupError::Exists(directory.to_owned()));
+        }
+
         let machine = self.summary().machine.as_deref();
         let result = LocalCluster::lock(directory).and_then(|_lock| {
             LocalCluster::create_with(

@@ -9,7 +9,7 @@ use std::{
 use paxos_testbed::needs;
 
 use crate::support::{
-    Cluster, EXIT_FAILURE, Guard, extra_options, new_cluster_flag, paxos, succeeds, succeeds_with_retries,
+    Cluster, EXIT_FAILURE, Guard, assert_exit, extra_options, new_cluster_flag, paxos, succeeds, succeeds_with_retries,
 };
 
 #[needs("strace")]
@@ -88,10 +88,8 @@ fn a_restore_can_be_repeated() {
                 return false;
             }
 
-            // The log is put in place last, which completes the restore.
-            if !cluster.data_dir(1).join("wal").exists() {
-                succeeds(&mut restore);
-            }
+            succeeds(&mut restore);
+            assert!(!cluster.data_dir(1).join("unfinished-restore").exists(), "{kill}");
             assert!(cluster.start_with(1, extra_options("--name second")), "{kill}");
             assert_eq!(succeeds_with_retries(&mut cluster.kv_command("get colour --name second")), "blue\n");
             true
@@ -99,17 +97,32 @@ fn a_restore_can_be_repeated() {
     });
 }
 
+#[needs("strace")]
+#[test]
+fn the_restore_of_a_whole_cluster_can_be_repeated() {
+    at_every_write(|kill| {
+        let dir = tempfile::tempdir().unwrap();
+        let mut restore = paxos("restore --nodes 1 --cluster");
+        restore.arg(dir.path()).arg(STOCK_BACKUP);
+        if !is_killed(kill, &restore) {
+            return false;
+        }
+
+        succeeds(&mut restore);
+        assert_exit(restore.args(["--protocol", "raft"]), EXIT_FAILURE, &["already exists"]);
+        true
+    });
+}
+
 /// Without the file `programs`, a node can't reject a program that would misread the restored data.
 #[needs("strace")]
 #[test]
 fn a_restored_log_always_comes_with_the_types_of_its_state_machine() {
-    let backup = concat!(env!("CARGO_MANIFEST_DIR"), "/../../crates/paxos-cli/tests/stored/v5/stock.backup");
-
     at_every_write(|kill| {
         let cluster = cluster_of(1, "multi");
         let data_dir = cluster.data_dir(1);
         let mut restore = paxos(&format!("restore --name second --id 1 --peers 1={} --data", cluster.addresses[0]));
-        restore.arg(&data_dir).arg(backup);
+        restore.arg(&data_dir).arg(STOCK_BACKUP);
         if !is_killed(kill, &restore) {
             return false;
         }
@@ -242,3 +255,6 @@ fn in_parallel(protocols: &[&'static str], test: impl Fn(&'static str) + Sync) {
         }
     });
 }
+
+/// A backup of a custom state machine that runs on Multi-Paxos.
+const STOCK_BACKUP: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../crates/paxos-cli/tests/stored/v5/stock.backup");
