@@ -54,8 +54,10 @@ fn a_backup_holds_the_current_keys_without_their_history() {
         String::from_utf8(output.stdout).unwrap()
     };
     run("backup stopped --data n1");
+    assert!(Command::new("cp").args(["-a", "n1", "copy"]).current_dir(&directory).status().unwrap().success());
+    run("backup combined --data n1 --data copy");
 
-    for file in ["cluster", "node", "stopped"] {
+    for file in ["cluster", "node", "stopped", "combined"] {
         let contents = String::from_utf8_lossy(&fs::read(directory.path().join(file)).unwrap()).into_owned();
         assert!(contents.contains("current-value"), "{file}");
         assert!(!contents.contains("secret") && !contents.contains("password"), "{file}");

@@ -24,7 +24,6 @@ use serde_json::json;
 
 use super::advice::print_warnings;
 use crate::{
-    knowledge,
     kv::{Purpose, Target},
     membership::{discover, effective_membership, format_slots, names, summary, to_json, with_voting_status},
     output::{on_stderr, say},
@@ -171,9 +170,7 @@ fn recovery_advice(
     let unable_to_vote = voters.difference(able_to_vote).difference(failed_nodes);
     let running_with_data =
         voters.difference(down_nodes).iter().filter(|node| overview.obstacle(*node) != Some(Obstacle::Recovers));
-    // The longest log may not be the newest, and only the reports of the backups show which one is.
-    let nodes_with_entries = overview.nodes.values().filter(|report| report.applied.0 + report.unconfirmed > 0);
-    let backup_commands: Vec<_> = nodes_with_entries.map(|report| target.advice(knowledge::backup(report))).collect();
+    let has_entries = overview.nodes.values().any(|report| report.applied.0 + report.unconfirmed > 0);
 
     // If there is no leader, suggest restoring a backup only when the running voters can't form a quorum.
     if overview.leader.is_some() {
@@ -188,13 +185,14 @@ fn recovery_advice(
              other."
                 .into(),
         );
-    } else if !backup_commands.is_empty() {
-        lines.push(format!(
+    } else if has_entries {
+        lines.push(
             "There is no leader. Restart enough voters for a quorum, at new addresses if necessary. Only if too few \
-             voters still have their data to form a quorum, save what each node knows with {}, and restore the newest \
-             backup as a new cluster. \"Disaster recovery\" in docs/src/backups.md explains which one that is.",
-            backup_commands.join(" and ")
-        ));
+             voters still have their data to form a quorum, stop the remaining nodes, combine their directories with \
+             `paxos backup FILE --data DIR --data DIR`, and restore that backup as a new cluster. \"Disaster \
+             recovery\" in docs/src/backups.md has the steps."
+                .into(),
+        );
     } else {
         lines.push("There is no leader, and no running node has any data. Start the voters that have it.".into());
     }

@@ -4,8 +4,6 @@
 //! The records are read from a *checkpoint*, the compacted form of a node's log. The state and the commands stay
 //! encoded, so only the methods that execute the log need the application's types.
 
-use std::collections::BTreeMap;
-
 use paxos_catalogue::StoreNode;
 use paxos_kv::{Batch, Machine, Program, Service, State, catch_panic};
 use paxos_messages::{
@@ -18,7 +16,7 @@ use paxos_quorums::Quorums;
 use paxos_raft::{self as raft, Term};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use super::error::BackupError;
+use super::{error::BackupError, stored_log::StoredLog};
 
 pub(super) type MultiRecord = multi::Record<Batch>;
 pub(super) type RaftRecord = raft::Record<Batch>;
@@ -156,43 +154,9 @@ pub(super) struct LogView {
 }
 
 impl LogView {
-    /// Builds the view from a checkpoint of the process `P`. This is the only place that turns records into content.
-    ///
-    /// The content includes entries that aren't known to be chosen, because the leader acknowledges a write before its
-    /// followers learn that it was chosen.
+    /// Builds the view from a checkpoint of the process `P`.
     pub(super) fn from_checkpoint<P: StoreNode>(checkpoint: &[P::Record]) -> Self {
-        let mut content = Content::default();
-        let mut incoming_snapshot = SnapshotAssembler::new();
-        for part in checkpoint.iter().filter_map(P::part) {
-            if incoming_snapshot.add_part(part)
-                && let Some((Slot(snapshot_end), snapshot)) = incoming_snapshot.take_if_complete()
-            {
-                content = Content { snapshot_end, snapshot, ..Content::default() };
-            }
-        }
-
-        // A learned value precedes the node's vote in the same slot, which may be outdated.
-        let mut entries = BTreeMap::new();
-        for (slot, entry) in checkpoint.iter().filter_map(P::entry).filter(|(slot, _)| *slot >= content.start()) {
-            entries.entry(slot).or_insert(entry);
-        }
-        while let Some(entry) = entries.remove(&Slot(content.end())) {
-            content.entries.push(entry.clone());
-        }
-
-        // Only a learned value is stored without a ballot. A node learns in slot order, so it also knew that the
-        // earlier slots are chosen, even if it has no record of that.
-        let learned = checkpoint.iter().filter(|record| P::accepted_in(record).is_none()).filter_map(P::entry);
-        let learned_end = learned.map(|(slot, _)| slot.next().0).max().unwrap_or(0);
-
-        let is_recovering = checkpoint.iter().any(|record| P::recovers(record) == Some(true));
-        Self {
-            chosen_below: learned_end.clamp(content.snapshot_end, content.end()),
-            content,
-            left_out: entries.len() as u64,
-            is_behind: is_recovering || incoming_snapshot.partial().is_some(),
-            last_ballot: last_ballot::<P>(checkpoint),
-        }
+        StoredLog::from_checkpoint::<P>(checkpoint).into_view()
     }
 }
 
@@ -201,7 +165,7 @@ pub(crate) fn last_ballot_of<P: StoreNode>(process: &P) -> Option<Ballot> {
     last_ballot::<P>(&process.checkpoint())
 }
 
-fn last_ballot<P: StoreNode>(checkpoint: &[P::Record]) -> Option<Ballot> {
+pub(super) fn last_ballot<P: StoreNode>(checkpoint: &[P::Record]) -> Option<Ballot> {
     checkpoint.iter().filter_map(P::accepted_in).max()
 }
 
@@ -222,9 +186,9 @@ pub(super) trait BackupRecord: Serialize + DeserializeOwned {
     /// A process that writes these records. Its state machine doesn't matter.
     type Process: StoreNode<Record = Self>;
 
-    /// Replays `log` as `node` would after a restart, and returns the node's view of it. The cluster's members don't
+    /// Replays `log` as `node` would after a restart, and returns what the node stores. The cluster's members don't
     /// affect the result.
-    fn replay(node: NodeId, log: Vec<Self>) -> LogView;
+    fn replay(node: NodeId, log: Vec<Self>) -> StoredLog;
 
     /// The log with which each node of a restored cluster starts.
     fn initial_log(content: &Content) -> Vec<Self>;
@@ -236,7 +200,7 @@ pub(super) trait BackupRecord: Serialize + DeserializeOwned {
 impl BackupRecord for MultiRecord {
     type Process = Service<paxos_multi::Replica<Batch>>;
 
-    fn replay(node: NodeId, log: Vec<Self>) -> LogView {
+    fn replay(node: NodeId, log: Vec<Self>) -> StoredLog {
         let mut replica =
             paxos_multi::Replica::new(node, single_node_quorums(node), Options::default()).tuned(Tuning::NONE);
         for record in log {
@@ -247,7 +211,7 @@ impl BackupRecord for MultiRecord {
             });
         }
 
-        LogView::from_checkpoint::<Self::Process>(&replica.checkpoint())
+        StoredLog::from_checkpoint::<Self::Process>(&replica.checkpoint())
     }
 
     fn initial_log(content: &Content) -> Vec<Self> {
@@ -263,7 +227,7 @@ impl BackupRecord for MultiRecord {
 impl BackupRecord for RaftRecord {
     type Process = Service<raft::Replica<Batch>>;
 
-    fn replay(node: NodeId, log: Vec<Self>) -> LogView {
+    fn replay(node: NodeId, log: Vec<Self>) -> StoredLog {
         let mut replica = raft::Replica::new(node, single_node_quorums(node), Options::default()).tuned(Tuning::NONE);
         for record in log {
             // Leave out the members that are stored with a snapshot, because a backup doesn't keep them.
@@ -273,7 +237,7 @@ impl BackupRecord for RaftRecord {
             });
         }
 
-        LogView::from_checkpoint::<Self::Process>(&replica.checkpoint())
+        StoredLog::from_checkpoint::<Self::Process>(&replica.checkpoint())
     }
 
     /// Puts the snapshot and all entries in term 1. Every node starts with these entries, so the first leader commits

@@ -31,7 +31,7 @@ pub(crate) enum Scope {
 /// Where the content of a draft comes from.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Origin {
-    /// The log in the directory of a stopped node.
+    /// The logs in the directories of stopped nodes.
     Directory,
     /// The log of a running node.
     Records,

@@ -66,6 +66,8 @@ pub enum BackupError {
     State(String),
     /// The state of the node that was to be backed up has diverged, so it may not be the cluster's state.
     Diverged(NodeId),
+    /// Two data directories can't be combined into one backup. Holds the directories and the reason.
+    Mismatch([PathBuf; 2], String),
 }
 
 impl BackupError {
@@ -116,7 +118,7 @@ impl fmt::Display for BackupError {
             ),
             Self::NoLog(path) => write!(
                 f,
-                "{} doesn't contain a `wal` file\nhelp: specify the data directory of a single node",
+                "{} doesn't contain a `wal` file\nhelp: give each node's data directory its own --data",
                 path.display()
             ),
             Self::InUse(path) => write!(
@@ -140,6 +142,13 @@ impl fmt::Display for BackupError {
                 "no backup was taken, because the state of {node} has diverged, and no quorum shares it\n\
                  help: save one node's data, which may be wrong, with `backup FILE --node ID` or \
                  `Replicated::backup_without_quorum`"
+            ),
+            Self::Mismatch([first, second], reason) => write!(
+                f,
+                "no backup was taken, because {} and {} cannot be combined: {reason}\n\
+                 help: leave out the directory that doesn't belong with the others",
+                first.display(),
+                second.display()
             ),
             Self::NoMember(node) => write!(f, "{node} is not a known member of the cluster\nhelp: check the node ID"),
             Self::Outdated(node) => write!(
@@ -169,8 +178,7 @@ impl fmt::Display for BackupError {
                 f,
                 "no backup was taken, because the log holds deleted and overwritten values, and only the code of \
                  {machine} can compute the current state from it\n\
-                 help: start the node, which doesn't need a quorum, and back it up with `--node ID`. A program that \
-                 has this code can also call `Backup::of_directory_with`\n\
+                 help: a program that has this code can call `Backup::of_directories_with`\n\
                  help: {INCLUDE_LOG_HELP}"
             ),
             Self::State(reason) => {

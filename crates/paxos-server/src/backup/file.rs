@@ -11,8 +11,7 @@
 
 use std::{
     fmt,
-    fs::{self, File},
-    hash::{BuildHasher, RandomState},
+    fs::File,
     io::{self, Read, Write},
     path::Path,
 };
@@ -21,10 +20,14 @@ use paxos_codec::{decode_first, encode};
 use paxos_kv::{Machine, State, Store};
 use paxos_messages::{Bytes, Slot, multi::SnapshotAssembler};
 use paxos_node::{Seed, StoreError};
-use paxos_wal::{private_file, sync_directory};
 use sha2::{Digest as _, Sha256};
 
-use super::{content::Content, error::BackupError, summary::Summary};
+use super::{
+    content::Content,
+    error::BackupError,
+    summary::Summary,
+    unfinished::{UnfinishedFile, sync_parent},
+};
 
 /// A backup, held in memory.
 pub struct Backup {
@@ -86,25 +89,10 @@ impl Backup {
     ///
     /// Fails if the file already exists or can't be written.
     pub fn save(&self, path: impl AsRef<Path>) -> Result<(), BackupError> {
-        let path = path.as_ref();
-        let mut temp_path = path.as_os_str().to_owned();
-        temp_path.push(format!(".unfinished-{:x}", RandomState::new().hash_one(0)));
-
-        let save_result = private_file().write(true).create_new(true).open(&temp_path).and_then(|file| {
-            self.write_to(&file)?;
-            file.sync_all()?;
-            // Unlike a rename, a hard link never replaces an existing file. The rename is a fallback for file systems
-            // without hard links.
-            fs::hard_link(&temp_path, path).or_else(|_| match path.symlink_metadata() {
-                Ok(_) => Err(io::ErrorKind::AlreadyExists.into()),
-                Err(_) => fs::rename(&temp_path, path),
-            })
-        });
-        let _ = fs::remove_file(&temp_path); // it may not exist
-
-        // Sync the directory so that the new name is durable. The parent of a bare file name is an empty path.
-        let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
-        save_result.and_then(|()| sync_directory(directory)).map_err(|error| BackupError::from_write_error(path, error))
+        let file = UnfinishedFile::write(self, path.as_ref())?.publish()?;
+        sync_parent(path.as_ref())?;
+        file.keep();
+        Ok(())
     }
 
     /// Writes the complete file, including its checksum, to `sink`.

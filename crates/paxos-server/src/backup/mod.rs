@@ -16,10 +16,12 @@
 //!
 //! Read the source files in this order:
 //!
-//! 1. `content.rs` converts between a node's records and the content of a backup.
+//! 1. `content.rs` converts between a node's records and the content of a backup. `stored_log.rs` reads one node's log,
+//!    and combines those of several.
 //! 2. `file.rs` defines the file format, and `summary.rs` defines the metadata in the file's header.
-//! 3. `take.rs` fetches the records from a data directory or a running node. `receive.rs` is the client's side of a
-//!    download, and `downloads.rs` and `node_state.rs` are the node's side.
+//!    `unfinished.rs` creates the file.
+//! 3. `take.rs` fetches the records from a running node, and `directories.rs` from stopped ones. `receive.rs` is the
+//!    client's side of a download, and `downloads.rs` and `node_state.rs` are the node's side.
 //! 4. `draft.rs` reduces what was fetched to the current state.
 //! 5. `restore.rs` creates the data directories of a new cluster, and `coordination.rs` adds the extra step that the
 //!    coordination service (`paxos-etcd`) needs.
@@ -27,6 +29,7 @@
 
 mod content;
 mod coordination;
+mod directories;
 pub(crate) mod downloads;
 mod draft;
 mod error;
@@ -35,8 +38,10 @@ mod node_state;
 mod receive;
 mod restore;
 pub(crate) mod state_digest;
+mod stored_log;
 mod summary;
 mod take;
+mod unfinished;
 
 pub(crate) use content::{Content, last_ballot_of};
 pub(crate) use draft::{Draft, Scope};
@@ -44,3 +49,4 @@ pub use error::BackupError;
 pub use file::Backup;
 pub use summary::Summary;
 pub(crate) use take::Completeness;
+pub(crate) use unfinished::{UnfinishedFile, sync_parent};

@@ -3,10 +3,10 @@
 use std::fmt;
 
 use paxos_messages::Ballot;
-use paxos_process::NodeId;
+use paxos_process::{NodeId, NodeSet};
 use serde::{Deserialize, Serialize, Serializer};
 
-use crate::{Protocol, options::identity::COORDINATION_MACHINE};
+use crate::{Protocol, operator::formatting::names, options::identity::COORDINATION_MACHINE};
 
 /// Describes where a backup comes from and what may be missing from it. `Display` formats this as sentences for users.
 // This struct is also the file's header, so storing another field requires a new format version.
@@ -15,7 +15,8 @@ use crate::{Protocol, options::identity::COORDINATION_MACHINE};
 pub struct Summary {
     /// The name of the cluster.
     pub cluster: String,
-    /// The node from which the backup was taken.
+    /// The node from which the backup was taken. If it combines several nodes, this is the one with the lowest ID, and
+    /// the other fields describe what they knew between them.
     pub node: NodeId,
     /// The protocol of the cluster.
     #[serde(serialize_with = "as_variant")]
@@ -43,6 +44,9 @@ pub struct Summary {
     /// it.
     #[serde(skip)]
     pub last_ballot: Option<Ballot>,
+    /// The nodes that the backup combines, if there are several. The file doesn't store them.
+    #[serde(skip)]
+    pub(crate) combined_nodes: NodeSet,
 }
 
 impl fmt::Display for Summary {
@@ -54,11 +58,17 @@ impl fmt::Display for Summary {
         });
         let machine = custom_machine.as_deref().unwrap_or("the key-value store");
         let protocol = self.protocol.title();
+        let is_combined = !self.combined_nodes.is_empty();
+        let source = if is_combined { names(self.combined_nodes) } else { node.to_string() };
 
         writeln!(
             f,
-            "The backup contains {machine} before slot {slots}, taken from {node} of cluster {cluster:?} ({protocol})."
+            "The backup contains {machine} before slot {slots}, taken from {source} of cluster {cluster:?} \
+             ({protocol})."
         )?;
+        if is_combined {
+            return self.describe_combination(f);
+        }
         if self.is_complete {
             return f.write_str("It includes every write that was acknowledged before the backup started.");
         }
@@ -91,6 +101,36 @@ impl fmt::Display for Summary {
                 f,
                 "\n{node} had lost data or was far behind, so a lot may be missing. Use another node if you can."
             )?;
+        }
+        Ok(())
+    }
+}
+
+impl Summary {
+    /// Says what is confirmed and what may be missing in a backup that combines several nodes.
+    fn describe_combination(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { slots, unconfirmed, left_out, .. } = self;
+        f.write_str("Acknowledged writes may be missing if only other nodes stored them.")?;
+
+        if *unconfirmed == 0 {
+            f.write_str("\nEvery slot in the backup is confirmed to be chosen.")?;
+        } else {
+            write!(
+                f,
+                "\nThe slots before slot {} are confirmed to be chosen. The backup includes the later ones too, \
+                 although some may never have been acknowledged.",
+                slots - unconfirmed
+            )?;
+        }
+        if *left_out > 0 {
+            write!(
+                f,
+                "\nNone of these nodes had a value for slot {slots}, so the backup omits {left_out} later slot{}.",
+                if *left_out == 1 { "" } else { "s" }
+            )?;
+        }
+        if self.is_behind {
+            f.write_str("\nThese nodes had lost data or were far behind, so a lot may be missing.")?;
         }
         Ok(())
     }

@@ -1,34 +1,30 @@
-//! Takes a backup from a running cluster, a single running node, or the data directory of a stopped node.
+//! Takes a backup from a running cluster or a single running node.
 //!
 //! A node's log and snapshot hold deleted and overwritten values, so a backup is a new snapshot of the current state.
 //! Writing that snapshot takes the state machine's code. This crate has the code of the key-value store, and executes
-//! its log itself. For any other state machine, a running node writes the snapshot, and the log of a stopped node is
-//! executed only if the caller supplies the code.
+//! its log itself. For any other state machine, a running node writes the snapshot.
 
 use std::{
     fmt::Display,
-    path::Path,
     thread,
     time::{Duration, Instant, SystemTime},
 };
 
-use paxos_kv::{Ask, Custom, Failure, Program, Query, Reply, StateMachine, client::Config};
+use paxos_kv::{Ask, Failure, Query, Reply, client::Config};
 use paxos_messages::{Bytes, Slot};
-use paxos_node::{Address, Client, ClientError, OldCopy, Store};
-use paxos_process::NodeId;
+use paxos_node::{Address, Client, ClientError};
+use paxos_process::{NodeId, NodeSet};
 
 use super::{
-    content::{BackupRecord, LogView, MultiRecord, RaftRecord},
+    content::{MultiRecord, RaftRecord},
     draft::{Draft, Origin, Scope},
     error::BackupError,
     file::Backup,
     receive::{BackupSource, RemoteNode, receive_records, receive_state},
-    state_digest::StateDigest,
     summary::Summary,
 };
 use crate::{
     Protocol,
-    data::programs,
     operator::{
         formatting::each_inspected,
         inspect::{self, Inspected, inspect_members, silent_leader},
@@ -56,36 +52,6 @@ impl Backup {
     /// Fails if the store doesn't support backups, or if the node isn't a member, has no data or doesn't send it.
     pub fn of_node(config: &Config, node: NodeId) -> Result<Self, BackupError> {
         Draft::of_node(config, node, Scope::State)?.finish()
-    }
-
-    /// Takes a backup of the key-value store from the data directory of a stopped node, without modifying the
-    /// directory. Acknowledged writes may be missing.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the store doesn't support backups, if the node is running, or if its log is missing, empty or damaged.
-    /// Also fails for a custom state machine, which needs [`of_directory_with`](Self::of_directory_with).
-    pub fn of_directory(directory: impl AsRef<Path>) -> Result<Self, BackupError> {
-        Draft::of_directory(directory.as_ref(), Scope::State)?.finish()
-    }
-
-    /// Like [`of_directory`](Self::of_directory), but for a node that runs your own state machine `M`.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the node is running, if its log is missing, empty or damaged, or if `M` can't execute that log
-    /// with the results that the node had.
-    pub fn of_directory_with<M: StateMachine>(directory: impl AsRef<Path>) -> Result<Self, BackupError> {
-        let mut draft = Draft::of_directory(directory.as_ref(), Scope::State)?;
-        if draft.summary.machine.as_deref() != Some(M::NAME) {
-            return Err(BackupError::NeedsCode(draft.summary.machine));
-        }
-
-        draft.content.check_types(&Program::of::<M>())?;
-        StateDigest::check::<M>(directory.as_ref(), &draft.content)
-            .map_err(|error| BackupError::State(error.to_string()))?;
-        draft.execute_log::<Custom<M>>()?;
-        draft.finish()
     }
 }
 
@@ -144,27 +110,6 @@ impl Draft {
             .and_then(|()| inspect::connect(&config, node, deadline))
             .map_err(|error| BackupError::Unanswered(node, error))?;
         Self::download_over_network(&config, client, Completeness::Unknown, scope)
-    }
-
-    /// Reads the data for [`Backup::of_directory`].
-    pub(crate) fn of_directory(directory: &Path, scope: Scope) -> Result<Self, BackupError> {
-        fn replay<R: BackupRecord>(directory: &Path, node: NodeId) -> Result<LogView, BackupError> {
-            Ok(R::replay(node, Store::read(directory)?))
-        }
-
-        if matches!(directory.join("wal").try_exists(), Ok(false)) {
-            return Err(BackupError::NoLog(directory.to_owned()));
-        }
-
-        let identity = paxos_node::Identity::read(directory)?;
-        let summary = initial_summary(&identity.cluster, identity.node, &identity.protocol)?;
-        let replay_log = if summary.protocol == Protocol::Raft { replay::<RaftRecord> } else { replay::<MultiRecord> };
-
-        let mut view = replay_log(directory, identity.node)?;
-        view.content.program = programs::last_program(directory, identity.node)
-            .map_err(|error| BackupError::Read(directory.join(programs::PROGRAMS_FILE), error))?;
-        view.is_behind |= OldCopy::check(directory).is_err(); // whether the data is known to have been rolled back
-        Self::from_log_view(summary, view, Origin::Directory, scope)
     }
 
     /// Like [`download`](Self::download), but sends the requests over the network through `client`.
@@ -359,6 +304,7 @@ pub(super) fn initial_summary(cluster: &str, node: NodeId, protocol_id: &str) ->
         is_behind: false,
         last_term: None,
         last_ballot: None,
+        combined_nodes: NodeSet::EMPTY,
     })
 }
 

@@ -40,12 +40,12 @@ impl BookmarkFile {
     /// Opens the bookmark file, and also returns the bookmark that the previous run saved. If the node has no records,
     /// the file belongs to a different log and is removed.
     pub(crate) fn open(data_dir: &Path, has_records: bool) -> anyhow::Result<(Self, Option<Position>)> {
-        let path = data_dir.join("chosen");
+        let path = data_dir.join(BOOKMARK_FILE);
         if !has_records && path.exists() {
             fs::remove_file(&path).with_context(|| format!("cannot remove {}", path.display()))?;
         }
 
-        let saved_bookmark = fs::read(&path).ok().and_then(|bytes| decode(&bytes));
+        let saved_bookmark = read(data_dir);
         Ok((Self { path, latest: saved_bookmark.unwrap_or(Position::ORIGIN), writer: None }, saved_bookmark))
     }
 
@@ -82,6 +82,11 @@ impl Drop for BookmarkFile {
     }
 }
 
+/// Returns the bookmark in `data_dir`, or `None` if it is missing or damaged.
+pub(crate) fn read(data_dir: &Path) -> Option<Position> {
+    decode(&fs::read(data_dir.join(BOOKMARK_FILE)).ok()?)
+}
+
 /// Runs the writer thread, which writes the latest bookmark at most once per [`WRITE_INTERVAL`] until the node stops.
 fn run_writer(path: &Path, bookmarks: &Receiver<Position>) {
     while let Ok(received) = bookmarks.recv() {
@@ -107,5 +112,6 @@ fn decode(bytes: &[u8]) -> Option<Position> {
     (encode(position) == bytes).then_some(position)
 }
 
+const BOOKMARK_FILE: &str = "chosen";
 /// The minimum time between two writes of the file.
 const WRITE_INTERVAL: Duration = Duration::from_millis(50);

@@ -329,7 +329,7 @@ impl<M: StateMachine> Replicated<M> {
     }
 
     /// Saves a [backup](crate::backup) to a new file while the node keeps running. The backup includes every command
-    /// that completed before this call.
+    /// that completed before this call. If you drop the future, for example after a timeout, no file is left.
     ///
     /// # Errors
     ///

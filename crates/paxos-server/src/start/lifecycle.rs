@@ -93,6 +93,8 @@ struct Lifecycle {
     options: Options,
     /// What the data directory contained when it was last inspected.
     disk: DiskState,
+    /// Whether the directory had a log before this start, as opposed to one that this start has restored.
+    had_log: bool,
     /// The results of the startup steps so far.
     step_results: StepResults,
     /// The peers' replies that are still to come, once the peers have been queried.
@@ -119,6 +121,7 @@ impl Lifecycle {
         Ok(Self {
             host,
             options,
+            had_log: disk.log != LogState::Absent,
             disk,
             step_results: StepResults::default(),
             peer_replies: None,
@@ -253,16 +256,19 @@ impl Lifecycle {
         Ok(*self.listen_address.insert(self.host.resolve_listen_address()?))
     }
 
-    /// Warns a node with data about `--new-cluster`, which is harmless only until that data is lost.
+    /// Warns a node with data about an option that founds a cluster, which is harmless only until that data is lost.
     fn warn_if_started_as_new(&self) {
-        if self.options.intent == Intent::NewCluster {
-            let option = if self.host.owner.is_standalone() { "--new-cluster" } else { "`Start::NewCluster`" };
-            warn!(
-                target: "paxos::node", node = %self.options.node,
-                "this node already has data, but was started with {option}. Remove that option: if the node loses its \
-                 disk, it could start as a new member and break its promises"
-            );
-        }
+        let option = match self.options.intent {
+            Intent::NewCluster if self.host.owner.is_standalone() => "--new-cluster",
+            Intent::NewCluster => "`Start::NewCluster`",
+            Intent::FromBackup if self.had_log => "`Start::FromBackup`",
+            _ => return,
+        };
+        warn!(
+            target: "paxos::node", node = %self.options.node,
+            "this node already has data, but was started with {option}. Remove that option: if the node loses its \
+             disk, it could start as a new member and break its promises"
+        );
     }
 
     /// Logs that the node has lost its data, and notes this so that the next run recovers.

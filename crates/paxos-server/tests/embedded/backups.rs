@@ -1,6 +1,6 @@
 //! Tests taking backups of running nodes and restoring new clusters from them.
 
-use std::{fs, path::Path, time::Duration};
+use std::{fs, future::poll_fn, path::Path, task::Poll, time::Duration};
 
 use paxos_process::NodeId;
 use paxos_server::{
@@ -10,7 +10,7 @@ use paxos_server::{
 use paxos_testbed::WAIT_LIMIT;
 use tempfile::tempdir;
 
-use crate::{Sum, start_all, wait_for_leader, with_timeout};
+use crate::{Sum, capture_warnings, start_all, wait_for_leader, wait_until, with_timeout};
 
 /// Returns the configuration for each node of a new cluster whose data is in `directory`.
 fn configs_in(directory: &Path, node_count: u8, protocol: Protocol) -> Vec<Config> {
@@ -124,7 +124,7 @@ async fn a_cluster_restored_from_the_last_survivor_restarts_grows_and_detects_da
         let wiped_node = start(restored_configs[2].clone()).await;
         match &wiped_node {
             Ok(node) if protocol.recovers_lost_disk() => {
-                crate::wait_until(async || node.read(|sum| sum.0).await == Ok(8)).await;
+                wait_until(async || node.read(|sum| sum.0).await == Ok(8)).await;
             }
             Ok(node) => assert!(matches!(with_timeout(node.ended()).await, NodeError::LostData(_))),
             Err(error) => assert!(matches!(error, NodeError::LostData(_)) && !protocol.recovers_lost_disk()),
@@ -132,6 +132,50 @@ async fn a_cluster_restored_from_the_last_survivor_restarts_grows_and_detects_da
 
         assert_eq!(add_n4(&nodes[0], &restored_configs[0], "second", protocol).await.read(|sum| sum.0).await, Ok(8));
     }
+}
+
+#[tokio::test]
+async fn a_leftover_start_from_backup_gets_a_warning() {
+    let warnings = capture_warnings(8);
+    let dir = tempdir().unwrap();
+    let backup_file = dir.path().join("backup");
+    let old_node = start_all::<Sum>(&configs_in(dir.path(), 1, Protocol::Multi)).await.remove(0);
+    old_node.backup(&backup_file).await.unwrap();
+
+    let spare_configs = Config::on_loopback("", 1).unwrap(); // used only to get a free address
+    let peers = spare_configs[0].peers().map(|(_, address)| (NodeId(8), address));
+    let config = restore_config(&backup_file, &Config::new(NodeId(8), dir.path().join("n8"), peers));
+    for should_warn in [false, true] {
+        let node = start(config.clone()).await.unwrap();
+        node.apply(1).await.unwrap();
+        node.shutdown().await.unwrap();
+        assert_eq!(warnings().contains("was started with `Start::FromBackup`"), should_warn, "{}", warnings());
+    }
+}
+
+#[tokio::test]
+async fn a_dropped_backup_leaves_no_file() {
+    let [node_dir, backup_dir] = [(); 2].map(|()| tempdir().unwrap());
+    let backup_file = backup_dir.path().join("backup");
+    let node = start_all::<Sum>(&configs_in(node_dir.path(), 1, Protocol::Multi)).await.remove(0);
+    node.apply(5).await.unwrap();
+
+    // Poll the future only until there is a file, so that the other thread goes on alone.
+    let has_files = || fs::read_dir(&backup_dir).unwrap().next().is_some();
+    for _ in 0..20 {
+        let mut backup = Box::pin(node.backup(&backup_file));
+        let is_finished = with_timeout(poll_fn(|context| {
+            context.waker().wake_by_ref();
+            if has_files() { Poll::Ready(false) } else { backup.as_mut().poll(context).map(|result| result.is_ok()) }
+        }));
+        if is_finished.await {
+            fs::remove_file(&backup_file).unwrap();
+        }
+
+        drop(backup);
+        wait_until(async || !has_files()).await;
+    }
+    node.backup(&backup_file).await.unwrap();
 }
 
 #[tokio::test]

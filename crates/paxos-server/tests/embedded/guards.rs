@@ -3,7 +3,7 @@
 
 use std::{
     collections::BTreeMap,
-    fs::{self, File},
+    fs,
     io::{Read, Write},
     net::TcpStream,
     sync::atomic::{AtomicU64, Ordering::Relaxed},
@@ -259,20 +259,16 @@ async fn an_undecodable_command_is_rejected_with_an_explanation() {
 
 #[tokio::test]
 async fn a_slow_command_logs_a_warning() {
-    // All the tests in this binary share the global subscriber, but only this one has a node n7.
+    let warnings = crate::capture_warnings(7);
     let dir = tempfile::tempdir().unwrap();
     let (_spare_dir, spare_configs) = crate::cluster_configs(1, Protocol::Multi);
-    let log_path = dir.path().join("log");
     let id = paxos_server::NodeId(7);
-    let subscriber = tracing_subscriber::fmt().with_max_level(tracing::Level::WARN).with_ansi(false);
-    subscriber.with_writer(File::create(&log_path).unwrap()).init();
 
     let config = Config::new(id, dir.path().join("n7"), spare_configs[0].peers().map(|(_, address)| (id, address)));
     let node = start_all::<Faulty>(&[config.start(Start::NewCluster)]).await.remove(0);
     node.apply(Command::Sleep).await.unwrap();
 
-    let log = fs::read_to_string(log_path).unwrap();
-    assert!(log.lines().any(|line| line.contains("`apply` is slow") && line.contains("node=n7")), "{log}");
+    assert!(warnings().contains("`apply` is slow"), "{}", warnings());
 }
 
 /// The number of peers whose state differs from this node's.

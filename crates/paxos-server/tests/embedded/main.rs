@@ -20,11 +20,18 @@ mod leases;
 mod old_copies;
 mod other_clusters;
 mod random_kills;
+mod replica_runs;
 mod stored_data;
+mod survivors;
 mod tls;
 mod versions;
 
-use std::time::Duration;
+use std::{
+    fs::{self, File},
+    path::{Path, PathBuf},
+    sync::LazyLock,
+    time::Duration,
+};
 
 use paxos_server::{Config, Protocol, Replicated, StateMachine};
 use paxos_testbed::WAIT_LIMIT;
@@ -77,6 +84,20 @@ async fn wait_for_leader<M: StateMachine>(nodes: &[Replicated<M>]) -> usize {
     })
     .await;
     leader_index.unwrap()
+}
+
+/// Starts to capture warnings, and returns a function that gives those of the node `id`. All the tests in this binary
+/// share the global subscriber, so only one of them may use this ID.
+fn capture_warnings(id: u8) -> impl Fn() -> String {
+    static LOG_PATH: LazyLock<PathBuf> = LazyLock::new(|| {
+        let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("embedded-{}.log", std::process::id()));
+        let subscriber = tracing_subscriber::fmt().with_max_level(tracing::Level::WARN).with_ansi(false);
+        subscriber.with_writer(File::create(&path).unwrap()).init();
+        path
+    });
+
+    let path: &Path = &LOG_PATH;
+    move || fs::read_to_string(path).unwrap().lines().filter(|line| line.contains(&format!("node=n{id}"))).collect()
 }
 
 /// Polls `condition` until it holds. Panics after `WAIT_LIMIT`.

@@ -11,6 +11,7 @@ mod cluster_command;
 mod demo;
 mod diagnostics;
 mod disagreement;
+mod disaster_recovery;
 mod disk;
 mod divergence;
 mod finding_nodes;

@@ -6,12 +6,12 @@ use paxos_messages::Slot;
 use paxos_node::ClientError;
 use tokio::{
     sync::{mpsc, oneshot},
-    task::spawn_blocking,
+    task::{JoinHandle, spawn_blocking},
 };
 
 use super::{Error, node::EmbeddedNode};
 use crate::{
-    backup::{BackupError, Completeness, Draft, Scope, Summary},
+    backup::{BackupError, Completeness, Draft, Scope, Summary, UnfinishedFile, sync_parent},
     operator::wire::WireRequest,
 };
 
@@ -43,9 +43,10 @@ impl EmbeddedNode {
             let _ = request_sender.blocking_send((request, reply_sender)); // if this fails, so does the next line
             reply_receiver.blocking_recv().unwrap_or(Err(ClientError::TimedOut))
         };
-        let save_task = spawn_blocking(move || {
+        let target = path.clone();
+        let write_task = spawn_blocking(move || {
             let backup = Draft::download(&cluster, id, completeness, Scope::State, &mut relay_request)?.finish()?;
-            backup.save(path).map(|()| backup.summary().clone())
+            Ok((UnfinishedFile::write(&backup, &target)?, backup.summary().clone()))
         });
 
         while let Some((request, reply_sender)) = request_receiver.recv().await {
@@ -59,10 +60,19 @@ impl EmbeddedNode {
             let _ = reply_sender.send(response.map_err(|error| unsent(&error)));
         }
 
-        // Propagate a panic from the other thread. The only other possible error is that the task was cancelled.
-        save_task.await.unwrap_or_else(|error| match error.try_into_panic() {
+        // The other thread can outlive this future, so the file gets its name here. Dropping the future deletes it.
+        let (file, summary) = self.join(write_task).await?;
+        let file = file.publish()?;
+        self.join(spawn_blocking(move || sync_parent(&path))).await?;
+        file.keep();
+        Ok(summary)
+    }
+
+    /// Waits for `task` and propagates its panic. The only other possible error is that the task was cancelled.
+    async fn join<T>(&self, task: JoinHandle<Result<T, BackupError>>) -> Result<T, BackupError> {
+        task.await.unwrap_or_else(|error| match error.try_into_panic() {
             Ok(panic) => resume_unwind(panic),
-            Err(cancelled) => Err(BackupError::Unanswered(id, unsent(&cancelled))),
+            Err(cancelled) => Err(BackupError::Unanswered(self.id, unsent(&cancelled))),
         })
     }
 }

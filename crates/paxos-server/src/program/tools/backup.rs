@@ -36,12 +36,12 @@ use crate::{
     os::lines::on_stderr,
 };
 
-/// Back up a store from a running cluster or a single node, or verify a backup file
+/// Back up a store from a running cluster or from some of its nodes, or verify a backup file
 ///
 /// This works for the key-value store, your own state machines and the coordination service. A backup of a running
 /// cluster holds its current state, with every write that was acknowledged before the backup started and without
-/// deleted or overwritten values. If too few nodes remain to form a majority, use --node or --data. The backup then
-/// contains only what that node knows, and the command reports what may be missing.
+/// deleted or overwritten values. If too few nodes remain to form a majority, stop them and pass each one's directory
+/// with --data. The backup then contains what those nodes know, and the command reports what may be missing.
 #[derive(clap::Args)]
 #[command(after_help = format!("{}.\n\n{SAVE_HELP}", needs_leader("Backups require a leader-based log")))]
 pub struct Save {
@@ -53,9 +53,10 @@ pub struct Save {
     /// Back up what this running node knows, without requiring a quorum
     #[arg(long, value_name = "ID", value_parser = args::node_id, conflicts_with_all = ["data", "check"])]
     node: Option<NodeId>,
-    /// Back up a stopped node from this data directory, without contacting the cluster. The directory is not modified
+    /// Back up a stopped node from this data directory, without contacting the cluster. Repeat this to combine what
+    /// several nodes know. The directories are not modified
     #[arg(long, value_name = "DIR", conflicts_with = "check")]
-    data: Option<PathBuf>,
+    data: Vec<PathBuf>,
     /// Save the node's snapshot and log, with their deleted and overwritten values, instead of the current state. For
     /// your own state machine, --data requires this
     #[arg(long, conflicts_with = "check")]
@@ -73,6 +74,7 @@ pub(crate) const SAVE_HELP: &str = "Examples:
   cargo paxos backup copy.backup --to 10.0.0.1:7001,10.0.0.2:7001,10.0.0.3:7001 --key key
   cargo paxos backup node.backup --node 3                  from a node without a quorum
   cargo paxos backup disk.backup --data paxos-cluster/n3   from a stopped node
+  cargo paxos backup rescue.backup --data n2 --data n5     from all the survivors of a lost majority
   cargo paxos backup shop.backup --check
   cargo paxos backup - | gzip > shop.backup.gz
 
@@ -148,7 +150,7 @@ impl Save {
     /// Whether this command has to be run by `paxos-etcd`, because it checks a backup of the coordination service or
     /// executes the log of one of its stopped nodes.
     pub fn needs_etcd(&self) -> bool {
-        match &self.data {
+        match self.data.first() {
             Some(directory) => !self.include_log && Backup::is_coordination_directory(directory),
             None => self.check && self.input.is_for_coordination(&self.file),
         }
@@ -180,14 +182,14 @@ impl Save {
         let report_error = |error| self.report_error(&error);
         let stream = if self.check { None } else { Stream::open(&self.file).map_err(report_error)? };
 
-        // Get the backup from the file that is being checked, a stopped node, a running node or the whole cluster.
+        // Get the backup from the file that is being checked, stopped nodes, a running node or the whole cluster.
         let scope = if self.include_log { Scope::Log } else { Scope::State };
         let open_draft = |draft| finish(draft).and_then(with_description);
-        let opened = match (verified_backup, &self.data, self.node) {
+        let opened = match (verified_backup, self.data.as_slice(), self.node) {
             (Some(verified_backup), ..) => verified_backup,
-            (None, Some(directory), _) => Draft::of_directory(directory, scope).and_then(open_draft),
-            (None, None, Some(node)) => Draft::of_node(&self.target.config()?, node, scope).and_then(open_draft),
-            (None, None, None) => Draft::of_cluster(&self.target.config()?, scope).and_then(open_draft),
+            (None, directories @ [_, ..], _) => Draft::of_directories(directories, scope).and_then(open_draft),
+            (None, [], Some(node)) => Draft::of_node(&self.target.config()?, node, scope).and_then(open_draft),
+            (None, [], None) => Draft::of_cluster(&self.target.config()?, scope).and_then(open_draft),
         };
         let (backup, Description { mut fields, mut text, .. }) = opened.map_err(report_error)?;
         if let Some((staleness_json, staleness_text)) = self.describe_staleness() {
@@ -214,15 +216,18 @@ impl Save {
         Ok(ExitCode::SUCCESS)
     }
 
-    /// Describes how out of date a single node's backup may be, as JSON and as text. Returns `None` for any other
+    /// Describes how out of date a backup without a quorum may be, as JSON and as text. Returns `None` for any other
     /// backup, or if its age can't be determined.
     fn describe_staleness(&self) -> Option<(Value, String)> {
-        if let Some(directory) = &self.data {
-            let age = last_write(directory)?.elapsed().ok()?;
-            let text = format!(
-                "The node last wrote to its log {} ago, so the backup has no later writes.",
-                format_duration(age)
-            );
+        if !self.data.is_empty() {
+            let last_writes: Option<Vec<_>> = self.data.iter().map(|directory| last_write(directory)).collect();
+            let age = last_writes?.into_iter().max()?.elapsed().ok()?;
+            let subject = if self.data.len() == 1 {
+                "The node last wrote to its log"
+            } else {
+                "The nodes last wrote to their logs"
+            };
+            let text = format!("{subject} {} ago, so the backup has no later writes.", format_duration(age));
             return Some((
                 json!({ "current": false, "age_seconds": null, "last_write_seconds": age.as_secs_f64() }),
                 text,
@@ -414,8 +419,9 @@ impl Description {
         let summary = backup.summary();
         let keys = backup.keys()?;
         let checksum = backup.checksum();
+        let nodes: Vec<_> = summary.combined_nodes.iter().map(|node| node.to_string()).collect();
         let fields = json!({
-            "cluster": summary.cluster, "node": summary.node.to_string(), "protocol": summary.protocol.name(),
+            "nodes": (!nodes.is_empty()).then_some(nodes), "cluster": summary.cluster, "node": summary.node.to_string(), "protocol": summary.protocol.name(),
             "machine": summary.machine, "time": summary.time, "slots": summary.slots, "keys": keys, "checksum": checksum,
             "complete": summary.is_complete, "unconfirmed": summary.unconfirmed, "left_out": summary.left_out,
             "behind": summary.is_behind, "log": backup.has_log, "last_term": summary.last_term,
