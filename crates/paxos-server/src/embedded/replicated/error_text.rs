@@ -77,11 +77,12 @@ const PHRASE_REPLACEMENTS: [(&str, &str); 2] =
     [(EXPECT_DATA_SOURCES_HELP, ""), (DATA_SOURCES_HELP, "the second argument of `Config::new`")];
 
 /// Prefixes of quoted commands, and their API equivalents. The first match wins.
-const COMMAND_REPLACEMENTS: [(&str, &str); 6] = [
+const COMMAND_REPLACEMENTS: [(&str, &str); 7] = [
     ("paxos members remove", "Replicated::remove_member"),
     ("paxos members move", "Replicated::move_member"),
     ("paxos members replace", "Replicated::replace_member"),
     ("paxos members --help", "Replicated::replace_member"),
+    ("paxos backup store.backup", "Replicated::backup"),
     ("paxos backup", "Backup::of_directory_with"),
     ("paxos restore", "Start::FromBackup"),
 ];
@@ -108,5 +109,11 @@ mod tests {
         ] {
             assert_eq!(adapt_advice(text), expected);
         }
+    }
+
+    #[test]
+    fn a_cluster_without_ids_is_told_to_take_a_complete_backup() {
+        let advice = adapt_advice(&paxos_kv::members::Objection::NoIdLeft.to_string());
+        assert!(advice.contains("`Replicated::backup`") && advice.contains("`Start::FromBackup`"), "{advice}");
     }
 }
