@@ -320,9 +320,9 @@ impl<V: Value> Process for Learner<V> {
     /// Returns the snapshot, the values after it, any parts of a newer snapshot received so far, and the values that
     /// this node had learned before a restart but now holds beyond a gap.
     ///
-    /// A replay leaves such a gap because a leader doesn't record the slots that it learns by counting votes. The
-    /// values after the gap may have no other copy if the other nodes are lost. A value that has been beyond a gap ever
-    /// since it arrived is omitted, as it is from the log.
+    /// A replay leaves such a gap because a leader may not have recorded the last few slots that it learned by counting
+    /// votes. The values after the gap may have no other copy if the other nodes are lost. A value that has been beyond
+    /// a gap ever since it arrived is omitted, as it is from the log.
     fn checkpoint(&self) -> Vec<Record<V>> {
         let once_learned = self.proposed.iter().take_while(|(slot, _)| *slot < self.once_learned);
         let beyond_gap = once_learned.filter(|(slot, _)| self.open.is_chosen(*slot));
