@@ -57,17 +57,12 @@ impl fmt::Display for DecodeError {
             }
             Self::Trailing { unread: 1 } => write!(f, "the payload has 1 extra byte after the value"),
             Self::Trailing { unread } => write!(f, "the payload has {unread} extra bytes after the value"),
-            Self::Malformed(reason) => write!(f, "the payload is not a valid {EXPECTED_TYPE_PHRASE}: {reason}"),
+            Self::Malformed(reason) => write!(f, "the payload is not a valid value of the expected type: {reason}"),
         }
     }
 }
 
 impl Error for DecodeError {}
-
-/// Part of the message for [`DecodeError::Malformed`], which must not change. A node that can't decode a request sends
-/// that message to the client, and released versions of `paxos backup` search it for this phrase to recognise a node
-/// that is too old to send a backup.
-const EXPECTED_TYPE_PHRASE: &str = "value of the expected type";
 
 /// An error that makes the rest of a stream unreadable. There is no way to tell where the next frame starts, so close
 /// the connection and open a new one.

@@ -100,8 +100,7 @@ impl Call {
     /// Returns the call that publishes a node's client `url`.
     #[must_use]
     pub fn introduction(node: NodeId, url: String) -> Self {
-        // Releases up to 0.13.0 reject large writes and restores unless every member has listed its URL twice.
-        Self::Publish(Member { id: node.0.into(), client_urls: vec![url; 2], ..Member::default() })
+        Self::Publish(Member { id: node.0.into(), client_urls: vec![url], ..Member::default() })
     }
 
     /// Returns a no-op write that every version of the program can execute.

@@ -309,7 +309,7 @@ fn to_etcd_members(configuration: &Configuration, published: &[Member]) -> Vec<M
     let to_member = |node: NodeId| {
         let entry = published.iter().find(|member| member.id == u64::from(node.0));
         let mut client_urls = entry.map(|member| member.client_urls.clone()).unwrap_or_default();
-        client_urls.dedup(); // `Call::introduction` lists the URL twice
+        client_urls.dedup(); // releases up to 0.16.0 publish the URL twice
 
         let name = if client_urls.is_empty() { String::new() } else { node.to_string() };
         let peer_urls =

@@ -41,8 +41,8 @@ pub enum Objection {
     Behind(NodeId),
     /// The new voters would have no quorum without these nodes, which aren't replying to the leader or are far behind.
     NoQuorum(NodeSet),
-    /// The leader can't confirm that these nodes run a version that supports membership changes. Only leaders of
-    /// releases up to 0.12.2 send this.
+    /// The leader can't confirm that these nodes run a version that supports membership changes. No supported release
+    /// sends this, but removing it would change the encoding of the later variants.
     Version(NodeSet),
     /// The old voters can choose values, but they can't elect a leader without these nodes, which aren't replying.
     NoElection(NodeSet),

@@ -172,7 +172,7 @@
 //!   that can reach its port, so it listens only on a loopback address unless you set
 //!   [`Peers::allow_unauthenticated`].
 //! - **No forward secrecy without [`Tls`].** Anyone who obtains the key can decrypt the traffic that they recorded
-//!   earlier. The key also doesn't encrypt the handshake, or a connection to a program of version 0.12.2 or earlier.
+//!   earlier. The key also doesn't encrypt the handshake.
 //! - **No separate permissions without [`Tls`].** All programs that hold the key are trusted equally, so a client could
 //!   impersonate a peer. To rotate the key, restart all nodes with the new one.
 //! - **No identity changes.** The initial members, their quorums and the protocol are part of each node's [`Identity`],

@@ -75,8 +75,6 @@ pub(crate) struct Listener {
     /// old one, which is usually broken.
     peer_connections: Mutex<BTreeMap<NodeId, oneshot::Sender<Infallible>>>,
     log_limiter: LogRateLimiter,
-    /// Unencrypted callers have their own log limit, so that strangers can't hide them.
-    unencrypted_log_limiter: LogRateLimiter,
 }
 
 /// A caller that has passed the handshake's checks.
@@ -95,7 +93,6 @@ impl Listener {
         keeps_file_limit: bool,
     ) -> Self {
         let limits = ConnectionLimits::for_node(initial_peers.len(), keeps_file_limit);
-        context.stats.lock().has_only_key = context.key.as_ref().is_some_and(Key::has_only_secret);
         Self {
             context,
             initial_peers,
@@ -110,7 +107,6 @@ impl Listener {
             next_connection: AtomicU64::new(0),
             peer_connections: Mutex::default(),
             log_limiter: LogRateLimiter::new(Instant::now()),
-            unencrypted_log_limiter: LogRateLimiter::new(Instant::now()),
         }
     }
 
@@ -158,15 +154,9 @@ impl Listener {
         self.pending_handshakes.lock().expect("the lock is never poisoned").retain(|(other, _)| *other != connection);
 
         let is_admitted = handshake_result.is_ok();
-        let key = self.context.key.as_ref();
-        let is_plaintext = handshake_result.as_ref().is_ok_and(|(_, channel)| channel.is_plaintext(key));
+        let is_plaintext = handshake_result.as_ref().is_ok_and(|(_, channel)| !channel.stream.is_encrypted);
         if is_plaintext {
             self.record_plaintext_caller(from);
-        }
-        if let Ok((caller, channel)) = &handshake_result
-            && channel.is_unencrypted_despite_key()
-        {
-            self.warn_of_unencrypted_caller(&caller.hello.role, from);
         }
 
         let result = match handshake_result {
@@ -215,22 +205,6 @@ impl Listener {
             && self.log_limiter.allow_once(from.ip(), String::new(), Instant::now()).is_some()
         {
             info!(target: "paxos::link", node = %self.context.identity.node, %from, "accepted a caller without TLS");
-        }
-    }
-
-    /// Tells the operator which program to upgrade, at most once a minute for each peer and each client machine.
-    fn warn_of_unencrypted_caller(&self, role: &Role, from: SocketAddr) {
-        let caller = match role {
-            Role::Peer { id, .. } => id.to_string(),
-            Role::Client | Role::Operator => "a client".to_owned(),
-        };
-
-        if self.unencrypted_log_limiter.allow_once(from.ip(), caller.clone(), Instant::now()).is_some() {
-            warn!(
-                target: "paxos::link", node = %self.context.identity.node, %from,
-                "a connection from {caller} is not encrypted, because the caller runs release 0.12.2 or earlier. \
-                 Upgrade it"
-            );
         }
     }
 

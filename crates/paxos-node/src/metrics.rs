@@ -67,9 +67,7 @@ impl Counts {
 
         if let Some(expiry) = self.certificate_expiry {
             self.write_certificate_metrics(text, expiry);
-            self.write_encryption_metrics(text, "TLS");
-        } else if self.has_only_key {
-            self.write_encryption_metrics(text, "encryption");
+            self.write_encryption_metrics(text);
         }
     }
 
@@ -91,17 +89,17 @@ impl Counts {
         }
     }
 
-    /// Appends the metrics that show which connections lack the `protection` that the node is configured for.
-    fn write_encryption_metrics(&self, text: &mut String, protection: &str) {
+    /// Appends the metrics that show which connections don't use TLS.
+    fn write_encryption_metrics(&self, text: &mut String) {
         for (name, connections, value) in [
             ("paxos_plaintext_connections", "Open incoming connections", self.plaintext_open),
             ("paxos_plaintext_connections_total", "Accepted connections", self.plaintext_accepted),
         ] {
-            write_header(text, name, &format!("{connections} without {protection}."));
+            write_header(text, name, &format!("{connections} without TLS."));
             let _ = writeln!(text, "{name} {value}");
         }
 
-        write_header(text, "paxos_peer_encrypted", &format!("Whether a peer is connected with {protection}."));
+        write_header(text, "paxos_peer_encrypted", "Whether a peer is connected with TLS.");
         for (peer, counts) in &self.peers {
             let value = u8::from(counts.connected && counts.encrypted);
             let _ = writeln!(text, "paxos_peer_encrypted{{peer=\"{peer}\"}} {value}");

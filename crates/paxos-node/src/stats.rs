@@ -53,13 +53,10 @@ pub struct Counts {
     pub clients: usize,
     /// The number of connections that this node rejected or closed before they finished their handshake.
     pub strangers_refused: u64,
-    /// The number of incoming plaintext connections that this node has accepted. These are the connections without TLS,
-    /// except on a node with a cluster key and no certificates, where they are those that the key doesn't encrypt.
+    /// The number of incoming connections without TLS that this node has accepted.
     pub plaintext_accepted: u64,
     /// The number of incoming plaintext connections that are currently open.
     pub plaintext_open: u64,
-    /// Whether the node has a cluster key and no certificates.
-    pub(crate) has_only_key: bool,
     /// The earliest expiry time of this node's certificates and their authorities, in seconds since 1970. `None`
     /// without TLS.
     pub certificate_expiry: Option<u64>,
@@ -86,8 +83,7 @@ pub struct PeerCounts {
     pub connected: bool,
     /// How many times the outgoing connection has been opened.
     pub connections: u64,
-    /// Whether the outgoing connection was encrypted when it was last opened. If the node has certificates, only TLS
-    /// counts.
+    /// Whether the outgoing connection used TLS when it was last opened.
     pub encrypted: bool,
 }
 

@@ -2,9 +2,8 @@
 //! proves that a frame was sent by a holder of the key and hasn't been modified. This crate is internal and can change
 //! in any release.
 //!
-//! The cipher is AES-128-GCM-SIV (RFC 8452), with the frame number as the nonce. For a peer that runs an older version,
-//! the payload is passed as associated data instead, so it is authenticated but not encrypted. `link/auth.rs` in
-//! `paxos-node` derives the keys and compares this construction with the alternatives.
+//! The cipher is AES-128-GCM-SIV (RFC 8452), with the frame number as the nonce. `link/auth.rs` in `paxos-node`
+//! derives the keys and compares this construction with the alternatives.
 //!
 //! This is a separate crate for performance reasons. The cipher library is generic, so its code is compiled as part of
 //! whichever crate calls it. `cargo paxos` builds `paxos-node` without optimisation, and a short frame would take 20
@@ -54,26 +53,6 @@ impl TagKey {
     #[must_use]
     pub fn decrypt(&self, frame_number: u64, payload: &mut [u8], tag: [u8; 16]) -> bool {
         self.0.decrypt_inout_detached(&nonce(frame_number), &[], payload.into(), &tag.into()).is_ok()
-    }
-
-    /// Computes the authentication tag for a frame that isn't encrypted.
-    ///
-    /// # Panics
-    ///
-    /// If `payload` is longer than 64 GiB.
-    #[must_use]
-    pub fn tag(&self, frame_number: u64, payload: &[u8]) -> [u8; 16] {
-        let empty_plaintext: &mut [u8] = &mut [];
-        let tag = self.0.encrypt_inout_detached(&nonce(frame_number), payload, empty_plaintext.into());
-        tag.expect("a frame is far shorter than 64 GiB").into()
-    }
-
-    /// Whether `tag` is correct for a frame that isn't encrypted. The comparison takes constant time.
-    #[must_use]
-    pub fn is_valid(&self, frame_number: u64, payload: &[u8], tag: [u8; 16]) -> bool {
-        // There is nothing to decrypt, so decryption only verifies the tag.
-        let empty_ciphertext: &mut [u8] = &mut [];
-        self.0.decrypt_inout_detached(&nonce(frame_number), payload, empty_ciphertext.into(), &tag.into()).is_ok()
     }
 }
 

@@ -38,12 +38,7 @@ const THREE_NODES: Schedule = Schedule { description: "", nodes: 3, commands: &[
 const SINGLE_DECREE: &[Schedule] = &[
     Schedule { description: "no faults", commands: &["request n1 propose a"], ..THREE_NODES },
     Schedule { description: "one node is down", commands: &["crash n3; request n1 propose a"], ..THREE_NODES },
-    Schedule {
-        description: "two nodes are down",
-        nodes: 5,
-        commands: &["crash n1; crash n2; request n5 propose a"],
-        ..THREE_NODES
-    },
+    Schedule { description: "two nodes are down", nodes: 5, commands: &["crash n1; crash n2; request n5 propose a"] },
     Schedule {
         description: "phase 1 loses its messages twice",
         commands: &["cut n1 n2; cut n1 n3; request n1 propose a; fire n1 Retry"],
@@ -135,7 +130,6 @@ const LOG: &[Schedule] = &[
         description: "a timeout starts the first election, with two nodes down",
         nodes: 5,
         commands: &["crash n1; crash n2; request n5 propose a"],
-        ..THREE_NODES
     },
     Schedule {
         description: "every node's first election loses its messages",
@@ -177,7 +171,6 @@ const LOG: &[Schedule] = &[
             "request n1 campaign; stabilize; cut n1 n3; cut n1 n4; cut n1 n5; request n1 propose a; stabilize",
             "heal; request n1 propose b; stabilize",
         ],
-        ..THREE_NODES
     },
     Schedule {
         description: "a leader restarts with a hole in its log",

@@ -236,10 +236,3 @@ fn long_values_have_the_same_format_without_the_limit() {
     encode(&Sample::Text("blue".into()), &mut short_payload).unwrap();
     assert_eq!(encode_long(&Sample::Text("blue".into())), Ok(short_payload));
 }
-
-/// Released versions of `paxos backup` search the error message for this phrase.
-#[test]
-fn the_unknown_variant_error_keeps_the_phrase_that_old_clients_expect() {
-    let error = decode::<Sample>(&99_u32.to_le_bytes()).unwrap_err().to_string();
-    assert!(error.contains("value of the expected type"), "{error}");
-}

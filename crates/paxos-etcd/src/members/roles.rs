@@ -21,10 +21,7 @@ use tokio::time::{Instant, sleep};
 use tracing::warn;
 
 use super::{TimeBudget, change_error_status, local_configuration, promote, published_members};
-use crate::{
-    node::NodeHandle,
-    status::{Cause, Status},
-};
+use crate::{node::NodeHandle, status::Status};
 
 /// Publishes this node's client URL, which may have to wait for a quorum. Then promotes learners as they become ready,
 /// until the node stops.
@@ -33,12 +30,7 @@ pub(crate) async fn publish_and_promote(node: NodeHandle) {
     let url = node.shared.running.advertised.clone();
 
     let publish = async || {
-        // Publish even during a restore, because a leader on 0.13.0 or earlier loads large values only after that.
-        if let Err(failure) = node.catch_up().await
-            && !failure.has_cause(Cause::Restoring)
-        {
-            return Err(failure);
-        }
+        node.catch_up().await?;
 
         // After an upgrade, the store may hold flags that an older release has left behind.
         if has_started(id, &published_members(&node).await?.members) {

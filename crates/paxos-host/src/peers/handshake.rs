@@ -41,8 +41,6 @@ pub struct HandshakeInfo<A> {
     pub cluster_id: ClusterId,
     /// What the sender knows about the stored state of both nodes.
     pub testimony: Option<Testimony>,
-    /// Whether the sender supports membership changes. Only releases up to 0.12.2 act on this.
-    pub supports_membership_changes: bool,
     /// The sender's address. Only the caller sends it.
     pub address: Option<A>,
     /// Identifies the sender's current run. `None` if its membership can't change.
@@ -89,7 +87,7 @@ impl<A: Address, D: DataDirectory> Handshake<'_, A, D> {
     /// Step 1: builds the caller's `Hello` message.
     pub fn hello(&self, to: NodeId) -> HandshakeInfo<A> {
         let address = self.roster.as_ref().and_then(|roster| roster.claimed_address(self.identity.node));
-        HandshakeInfo { supports_membership_changes: address.is_some(), address, ..self.reply(Some(to)) }
+        HandshakeInfo { address, ..self.reply(Some(to)) }
     }
 
     /// Step 2: builds the callee's reply to `peer`, or to a client if `peer` is `None`. The callee hasn't learned
@@ -100,7 +98,6 @@ impl<A: Address, D: DataDirectory> Handshake<'_, A, D> {
             introduction: known_ids.zip(peer).map(|(ids, peer)| ids.data_ids().introduction_for(peer)),
             cluster_id: known_ids.map(KnownIds::cluster_id).cloned().unwrap_or_default(),
             testimony: peer.map(|peer| self.pasts.testimony_for(peer)),
-            supports_membership_changes: self.roster.is_some(),
             address: None,
             presence: self.roster.as_deref().map(Roster::presence),
         }

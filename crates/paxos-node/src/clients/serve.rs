@@ -169,8 +169,6 @@ impl<Q: DeserializeOwned, R: Serialize> ClientHandler<'_, Q, R> {
             total_bytes += bytes;
             requests.push(ClientRequest { id, request, bytes });
         });
-        // The `backup` command of released versions searches for the decoder's error message, so the reason must still
-        // include it.
         decode_result.map_err(|error| match error {
             ReadError::Protocol(reason) => ReadError::Protocol(format!(
                 "cannot read the client's request ({reason}). This can happen if the client expects another kind or \

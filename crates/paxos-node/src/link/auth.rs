@@ -26,19 +26,10 @@
 //! The handshake and the lengths of the frames aren't hidden. There is no forward secrecy either: whoever obtains the
 //! cluster key can decrypt a connection that they have recorded from its start.
 //!
-//! # Negotiating the algorithm
+//! # The cipher
 //!
-//! Releases up to 0.12.2 authenticate their frames without encrypting them, using these tags:
-//!
-//! ```text
-//! key of a direction  = the first 16 bytes of HMAC(secret, "paxos gcm-siv caller" or "paxos gcm-siv node")
-//! tag of frame n      = AES-GCM-SIV(key of the direction, nonce n, no plaintext, the payload as associated data)
-//! ```
-//!
-//! An end offers AES-GCM-SIV tags by starting its nonce with [`GCM_SIV_OFFER`], and encryption by continuing with
-//! [`ENCRYPTION_OFFER`]. A connection is encrypted if both ends offer it. Because the nonces are part of the
-//! transcript, an attacker can't remove an offer. TLS 1.3 marks its nonce for the same reason (RFC 8446, §4.1.3). A
-//! caller that offers neither runs an unsupported release, and `hello.rs` rejects it.
+//! Each nonce starts with [`ENCRYPTION_OFFER`]. Releases up to 0.12.2 don't send that prefix and can't encrypt, so both
+//! ends reject a nonce without it. There is no fallback that an attacker could provoke.
 //!
 //! The table shows the time to compute a tag, in µs, on an x86 CPU with AVX2. All the libraries are pure Rust.
 //!
@@ -73,13 +64,10 @@ pub(crate) type Proof = [u8; KEY_BYTES];
 /// Unpredictable bytes that are used for only one handshake.
 pub(crate) type Nonce = [u8; KEY_BYTES];
 
-/// Generates a fresh nonce that offers every algorithm.
+/// Generates a fresh nonce that offers encryption.
 pub(crate) fn new_nonce() -> io::Result<Nonce> {
-    let offers = [*GCM_SIV_OFFER, *ENCRYPTION_OFFER];
-    let offers = offers.as_flattened();
-
     let mut nonce = random_bytes()?;
-    nonce[..offers.len()].copy_from_slice(offers);
+    nonce[..ENCRYPTION_OFFER.len()].copy_from_slice(ENCRYPTION_OFFER);
     Ok(nonce)
 }
 
@@ -144,21 +132,12 @@ impl Secret {
     }
 
     /// Returns the authenticators for the outgoing and the incoming frames of `own_side`, in that order.
-    ///
-    /// This end always offers every algorithm, so the other end's nonce determines the algorithm.
-    pub(crate) fn authenticators(&self, own_side: Side, remote_nonce: &Nonce) -> (Authenticator, Authenticator) {
+    pub(crate) fn authenticators(&self, own_side: Side) -> (Authenticator, Authenticator) {
         let authenticator_for_sender = |side: Side| {
-            let aes_key = |purpose| {
-                let derived_key: [u8; KEY_BYTES] = self.labelled_mac(purpose, side).finalize().into_bytes().into();
-                Box::new(TagKey::new(*derived_key.first_chunk().expect("a derived key is 32 bytes long")))
-            };
-
-            let algorithm = if remote_nonce[GCM_SIV_OFFER.len()..].starts_with(ENCRYPTION_OFFER) {
-                Algorithm::Encryption(aes_key("paxos encryption"))
-            } else {
-                Algorithm::GcmSivTags(aes_key("paxos gcm-siv"))
-            };
-            Authenticator { algorithm: Some(algorithm), next_frame_number: 0 }
+            let derived_key: [u8; KEY_BYTES] =
+                self.labelled_mac("paxos encryption", side).finalize().into_bytes().into();
+            let key = TagKey::new(*derived_key.first_chunk().expect("a derived key is 32 bytes long"));
+            Authenticator { key: Some(Box::new(key)), next_frame_number: 0 }
         };
 
         (authenticator_for_sender(own_side), authenticator_for_sender(own_side.opposite()))
@@ -182,84 +161,51 @@ impl Secret {
 /// Seals or opens the frames in one direction of a connection.
 pub(crate) struct Authenticator {
     /// `None` on a connection without a key, whose frames have no tags.
-    algorithm: Option<Algorithm>,
+    key: Option<Box<TagKey>>,
     next_frame_number: u64,
 }
 
 impl Authenticator {
     /// Returns an authenticator for a connection without a key. It leaves the frames unchanged.
     pub(crate) const fn disabled() -> Self {
-        Self { algorithm: None, next_frame_number: 0 }
-    }
-
-    /// Whether frames are authenticated but not encrypted, because the other end runs release 0.12.2 or earlier.
-    pub(crate) const fn only_authenticates(&self) -> bool {
-        matches!(self.algorithm, Some(Algorithm::GcmSivTags(_)))
+        Self { key: None, next_frame_number: 0 }
     }
 
     /// Encrypts the payload that runs from `payload_start` to the end of `frame`, and appends its tag.
     pub(crate) fn seal(&mut self, frame: &mut Vec<u8>, payload_start: usize) {
-        if let Some((algorithm, frame_number)) = self.next_frame() {
-            let tag = algorithm.seal(frame_number, &mut frame[payload_start..]);
+        if let Some((key, frame_number)) = self.next_frame() {
+            let tag = key.encrypt(frame_number, &mut frame[payload_start..]);
             frame.extend_from_slice(&tag);
         }
     }
 
     /// Verifies a frame's tag and returns the decrypted payload without the tag.
     pub(crate) fn open<'a>(&mut self, payload: &'a mut [u8]) -> Result<&'a [u8], ReadError> {
-        let Some((algorithm, frame_number)) = self.next_frame() else {
+        let Some((key, frame_number)) = self.next_frame() else {
             return Ok(payload);
         };
 
         if let Some((payload, tag)) = payload.split_last_chunk_mut()
-            && algorithm.open(frame_number, payload, *tag)
+            && key.decrypt(frame_number, payload, *tag)
         {
             return Ok(payload);
         }
         Err(ReadError::Protocol("a frame has an invalid authentication tag".into()))
     }
 
-    /// Counts a frame and returns the algorithm and the frame's number, or `None` if the connection has no key.
-    fn next_frame(&mut self) -> Option<(&Algorithm, u64)> {
-        let algorithm = self.algorithm.as_ref()?;
+    /// Counts a frame and returns the key and the frame's number, or `None` if the connection has no key.
+    fn next_frame(&mut self) -> Option<(&TagKey, u64)> {
+        let key = self.key.as_deref()?;
         let frame_number = self.next_frame_number;
         self.next_frame_number += 1;
-        Some((algorithm, frame_number))
-    }
-}
-
-/// The algorithm that protects frames, together with the key for one direction.
-enum Algorithm {
-    Encryption(Box<TagKey>),
-    /// Authenticates without encrypting, because the other end runs release 0.12.2 or earlier.
-    GcmSivTags(Box<TagKey>),
-}
-
-impl Algorithm {
-    /// Encrypts a frame's payload, if the algorithm does that, and returns its tag.
-    fn seal(&self, frame_number: u64, payload: &mut [u8]) -> [u8; TAG_BYTES] {
-        match self {
-            Self::Encryption(key) => key.encrypt(frame_number, payload),
-            Self::GcmSivTags(key) => key.tag(frame_number, payload),
-        }
-    }
-
-    /// Reverses [`seal`](Self::seal), and returns whether `tag` is correct. The comparison takes constant time.
-    fn open(&self, frame_number: u64, payload: &mut [u8], tag: [u8; TAG_BYTES]) -> bool {
-        match self {
-            Self::Encryption(key) => key.decrypt(frame_number, payload, tag),
-            Self::GcmSivTags(key) => key.is_valid(frame_number, payload, tag),
-        }
+        Some((key, frame_number))
     }
 }
 
 /// The length of an authentication tag. 128 bits are too many for an attacker to guess.
 pub(crate) const TAG_BYTES: usize = 16;
-/// The prefix of a nonce that offers AES-GCM-SIV. Releases up to 0.12.2 use other tags if it is missing.
-pub(super) const GCM_SIV_OFFER: &[u8; 8] = b"GCM-SIV1";
-/// The next bytes of a nonce that also offers encryption. Releases up to 0.12.2 have random bytes here, which match
-/// by chance in one of 2⁶⁴ handshakes. Such a connection fails on its first frame, and the caller reconnects.
-pub(super) const ENCRYPTION_OFFER: &[u8; 8] = b"ENCRYPT1";
+/// The start of every nonce. Releases 0.13.0 to 0.16.0 stop encrypting if the other end doesn't send it.
+pub(super) const ENCRYPTION_OFFER: &[u8; 16] = b"GCM-SIV1ENCRYPT1";
 
 #[cfg(test)]
 mod tests {
@@ -292,76 +238,57 @@ mod tests {
         assert!(!shifted_boundary.is_valid_proof(Side::Caller, &proof));
     }
 
-    /// Returns a nonce from the current version and one from an older version, which select the two algorithms.
-    fn remote_nonces() -> [Nonce; 2] {
-        [new_nonce().unwrap(), *b"GCM-SIV1 and 24 bytes of a nonce"]
-    }
-
     #[test]
     fn frames_are_accepted_once_in_order_and_in_their_direction() {
-        for remote_nonce in remote_nonces() {
-            let authenticators = |hello, side| secret(1, hello).authenticators(side, &remote_nonce);
-            let new_verifier = |hello| {
-                let (_, verifier) = authenticators(hello, Side::Node);
-                verifier
-            };
-            let (mut outgoing, _) = authenticators("hello", Side::Caller);
-            let (mut node_outgoing, mut incoming) = authenticators("hello", Side::Node);
-            let first = sealed(&mut outgoing, b"one");
-            let second = sealed(&mut outgoing, b"two");
+        let authenticators = |hello, side| secret(1, hello).authenticators(side);
+        let new_verifier = |hello| {
+            let (_, verifier) = authenticators(hello, Side::Node);
+            verifier
+        };
+        let (mut outgoing, _) = authenticators("hello", Side::Caller);
+        let (mut node_outgoing, mut incoming) = authenticators("hello", Side::Node);
+        let first = sealed(&mut outgoing, b"one");
+        let second = sealed(&mut outgoing, b"two");
 
-            assert_eq!(open(&mut incoming, &first).unwrap(), b"one");
-            assert!(open(&mut incoming, &first).is_err(), "replayed");
+        assert_eq!(open(&mut incoming, &first).unwrap(), b"one");
+        assert!(open(&mut incoming, &first).is_err(), "replayed");
 
-            assert!(open(&mut new_verifier("hello"), &second).is_err(), "the first was left out");
-            let reflected = sealed(&mut node_outgoing, b"one");
-            assert!(open(&mut new_verifier("hello"), &reflected).is_err(), "of the other direction");
-            assert!(open(&mut new_verifier("another connection"), &first).is_err(), "of another connection");
-        }
+        assert!(open(&mut new_verifier("hello"), &second).is_err(), "the first was left out");
+        let reflected = sealed(&mut node_outgoing, b"one");
+        assert!(open(&mut new_verifier("hello"), &reflected).is_err(), "of the other direction");
+        assert!(open(&mut new_verifier("another connection"), &first).is_err(), "of another connection");
     }
 
     #[test]
     fn a_corrupted_or_truncated_frame_is_rejected() {
-        for remote_nonce in remote_nonces() {
-            let authenticators = |side| secret(1, "hello").authenticators(side, &remote_nonce);
-            let new_verifier = || {
-                let (_, verifier) = authenticators(Side::Node);
-                verifier
-            };
-            let (mut outgoing, _) = authenticators(Side::Caller);
-            let frame = sealed(&mut outgoing, b"a vote");
+        let authenticators = |side| secret(1, "hello").authenticators(side);
+        let new_verifier = || {
+            let (_, verifier) = authenticators(Side::Node);
+            verifier
+        };
+        let (mut outgoing, _) = authenticators(Side::Caller);
+        let frame = sealed(&mut outgoing, b"a vote");
 
-            for offset in 0..frame.len() {
-                let mut corrupted = frame.clone();
-                corrupted[offset] ^= 1;
-                assert!(open(&mut new_verifier(), &corrupted).is_err(), "byte {offset}");
-                assert!(open(&mut new_verifier(), &frame[..offset]).is_err(), "cut at {offset}");
-            }
-
-            assert_eq!(open(&mut new_verifier(), &frame).unwrap(), b"a vote");
+        for offset in 0..frame.len() {
+            let mut corrupted = frame.clone();
+            corrupted[offset] ^= 1;
+            assert!(open(&mut new_verifier(), &corrupted).is_err(), "byte {offset}");
+            assert!(open(&mut new_verifier(), &frame[..offset]).is_err(), "cut at {offset}");
         }
+
+        assert_eq!(open(&mut new_verifier(), &frame).unwrap(), b"a vote");
     }
 
     /// Other versions expect these exact bytes. They were computed with OpenSSL from the formulas in the module
     /// documentation.
     #[test]
-    fn two_current_ends_produce_the_expected_ciphertext() {
-        let (mut outgoing, _) = secret(1, "hello").authenticators(Side::Caller, &new_nonce().unwrap());
+    fn both_ends_produce_the_expected_ciphertext() {
+        let (mut outgoing, _) = secret(1, "hello").authenticators(Side::Caller);
         let frames = [(); 2].map(|()| hex::encode(sealed(&mut outgoing, b"a vote")));
 
         assert_eq!(
             frames,
             ["25eb4d3437d6f71ced100d50097757acabdf932be4f4", "83a5fae5bc77a80d2c702f4dee014bb172eec2eba094"]
         );
-    }
-
-    /// Older versions expect these exact tags. They were computed with OpenSSL from the formulas in the module
-    /// documentation.
-    #[test]
-    fn an_older_end_gets_the_expected_tags() {
-        let (mut outgoing, _) = secret(1, "hello").authenticators(Side::Caller, b"GCM-SIV1 and 24 bytes of a nonce");
-        let tags = [(); 2].map(|()| u128::from_be_bytes(*sealed(&mut outgoing, b"a vote").last_chunk().unwrap()));
-
-        assert_eq!(tags, [0x58f6ea540a04a91795814f555a1b5e23, 0x4c7b50faa299ce6b2f984b256f2f4cef]);
     }
 }

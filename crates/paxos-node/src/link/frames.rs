@@ -279,7 +279,7 @@ const READ_BUFFER_GROWTH_FACTOR: usize = 4;
 mod tests {
     use super::*;
     use crate::link::{
-        auth::{Secret, Side, new_nonce},
+        auth::{Secret, Side},
         key::Key,
     };
 
@@ -287,10 +287,10 @@ mod tests {
     fn authenticated_pair() -> (Outbound, Inbound) {
         let secret = Secret::new(&Key::from_bytes([1; 32]), [b"hello", b"node"]);
         let mut inbound = Inbound::new();
-        let (_, node_incoming) = secret.authenticators(Side::Node, &new_nonce().unwrap());
+        let (_, node_incoming) = secret.authenticators(Side::Node);
         inbound.finish_handshake(node_incoming);
 
-        let (caller_outgoing, _) = secret.authenticators(Side::Caller, &new_nonce().unwrap());
+        let (caller_outgoing, _) = secret.authenticators(Side::Caller);
         (Outbound::new(caller_outgoing), inbound)
     }
 

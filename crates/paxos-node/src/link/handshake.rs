@@ -19,9 +19,8 @@ use super::{
     context::NodeContext,
     error::ReadError,
     frames::{Inbound, to_frame},
-    hello::{Admission, Challenge, Fields, Hello, HelloReply, Role},
+    hello::{Admission, Challenge, Fields, Hello, HelloReply, Role, check_offer},
     key::Key,
-    stream::Stream,
 };
 
 /// One end of a connection: a byte stream and the state needed to exchange frames over it.
@@ -123,7 +122,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Channel<S> {
         }
 
         // Keep the secret before calling `admit`, so that a rejection can be authenticated too.
-        let (outgoing, incoming) = secret.authenticators(Side::Node, &hello.nonce);
+        let (outgoing, incoming) = secret.authenticators(Side::Node);
         self.admission_secret = hello.peer_id().is_some().then(|| Box::new(secret));
 
         let admitted_caller = admit(&hello)?;
@@ -169,24 +168,6 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Channel<S> {
         };
 
         let _ = timeout(LINGER_TIMEOUT, send_and_drain).await; // on failure, the connection is closed anyway
-    }
-}
-
-impl Channel<Stream> {
-    /// Whether the connection is readable in transit although both ends have the cluster key. That happens only without
-    /// TLS, if the other end runs release 0.12.2 or earlier.
-    pub(crate) const fn is_unencrypted_despite_key(&self) -> bool {
-        !self.stream.is_encrypted && self.authenticator.only_authenticates()
-    }
-
-    /// Whether the connection lacks the protection that a node with `key` is configured for: TLS if the node has
-    /// certificates, and otherwise encryption with the cluster key. Every connection of a node with neither does.
-    pub(crate) fn is_plaintext(&self, key: Option<&Key>) -> bool {
-        if key.is_some_and(Key::has_only_secret) {
-            self.is_unencrypted_despite_key()
-        } else {
-            !self.stream.is_encrypted
-        }
     }
 }
 
@@ -241,13 +222,13 @@ impl CallerHandshake {
                 if !secret.is_valid_proof(Side::Node, &proof) {
                     return Err("the node has a different cluster key".into());
                 }
+                check_offer(&nonce, node)?;
+
                 let proof_frame = to_frame(&secret.proof(Side::Caller)).map_err(|error| error.to_string())?;
-                (secret.authenticators(Side::Caller, &nonce), Some(proof_frame), Some(secret))
+                (secret.authenticators(Side::Caller), Some(proof_frame), Some(secret))
             }
             (Some(_), None) | (None, Some(_)) => return Err("only one side of the connection has a cluster key".into()),
         };
-
-        fields.check_release(node)?;
 
         let admission_secret = shared_secret.filter(|_| self.expected_peer.is_some());
         Ok(HandshakeOutcome { node, fields, outgoing, incoming, proof_frame, admission_secret })
@@ -295,9 +276,6 @@ fn derive_secret(key: &Key, hello_payload: &[u8], node: NodeId, nonce: Nonce, fi
 const LINGER_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[cfg(test)]
-pub(crate) mod old_release;
-
-#[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
 
@@ -310,16 +288,15 @@ mod tests {
     use super::*;
     use crate::link::frames::MAX_HANDSHAKE_BYTES;
 
-    mod offers;
     mod releases;
 
     fn test_key() -> Key {
         Key::from_bytes([1; 32])
     }
 
-    /// Returns a field filled with `byte`, the field that marks a supported release, and an unknown one.
+    /// Returns a field filled with `byte`, and an unknown one.
     fn sample_fields(byte: u8) -> Fields {
-        let fields = BTreeMap::from([(1_u8, vec![byte; 3]), (13, Vec::new()), (200, vec![1])]);
+        let fields = BTreeMap::from([(1_u8, vec![byte; 3]), (200, vec![1])]);
         let mut bytes = Vec::new();
         encode(&fields, &mut bytes).unwrap();
         decode(&bytes).unwrap()
@@ -351,8 +328,7 @@ mod tests {
         };
 
         let address = Some(format!("{}:1", "x".repeat(62)).parse().unwrap());
-        let fields =
-            Fields::new(&HandshakeInfo { supports_membership_changes: true, address, ..handshake.hello(NodeId(1)) });
+        let fields = Fields::new(&HandshakeInfo { address, ..handshake.hello(NodeId(1)) });
 
         let caller = CallerHandshake::new(&"x".repeat(255), Some(&test_key()), role, fields).unwrap();
         assert!(

@@ -34,29 +34,25 @@
 //!
 //! The `Hello` and the `Challenge` end with a list of *fields*, which the proofs cover. The list starts with its length
 //! (u64), and each field consists of a number (u8), a length (u64) and its bytes. Nodes ignore unknown fields, so new
-//! ones can be added without changing the version. A client's list is empty. Nodes must keep sending fields 2, 3 and
-//! 13, because releases up to 0.12.2 disable features for a peer without them.
+//! ones can be added without changing the version. A client's list is empty.
 //!
 //! | field | meaning |
 //! |--:|---|
 //! | 1 | The [`Introduction`], which contains *data IDs*: the random numbers that identify data directories. |
-//! | 2 | Empty. The sender supports *joined* messages, which combine several messages into one. |
-//! | 3 | The sender supports membership changes. In a `Hello`, it contains the caller's address as text (see `paxos_host::routes`). |
+//! | 3 | The caller's address as text, if its cluster supports membership changes (see `paxos_host::routes`). |
 //! | 4 | The [`ClusterId`], which may be empty. |
 //! | 5 | The [`Testimony`], in which the sender reports the *pasts* of both nodes: what each is known to have stored. |
 //! | 9 | The [`Presence`] of a node whose cluster supports membership changes: its incarnation number, and whether its log confirms its address. |
 //! | 12 | The log entries that belong to the testimony, as `(term, slot)` pairs, if the protocol has any. |
-//! | 13 | Empty. The sender runs release 0.6.0 or later, whose pongs include the duration of the last disk sync (see `ping.rs`). |
+//! | 13 | Empty. Releases up to 0.16.0 reject a node that doesn't send it. |
 //!
 //! If a node uses leases, its membership text ends with its minimum election timeout (see `leases.rs`).
 //!
-//! The nonces also determine whether frames are encrypted (see `auth.rs`).
-//!
 //! # Supported releases
 //!
-//! Both ends reject a node older than release 0.6.0, which they recognise by a version below 8 or by the absence of
-//! field 13. A client sends no fields, so a node recognises an old one by its nonce, which doesn't offer AES-GCM-SIV.
-//! A client of 0.5.0 sends the same handshake as one of 0.6.0, and is admitted.
+//! Rolling upgrades are supported from release 0.14.0 on. A node rejects a caller of 0.12.2 or earlier, which it
+//! recognises by a version below 8 or by a nonce that doesn't offer encryption (see `auth.rs`). A caller with a key
+//! checks the node's nonce in the same way. Release 0.13.0 sends the same handshake as 0.14.0, so it is admitted.
 //!
 //! # Forged rejections
 //!
@@ -75,7 +71,7 @@ use paxos_process::NodeId;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    auth::{GCM_SIV_OFFER, Nonce, Proof},
+    auth::{ENCRYPTION_OFFER, Nonce, Proof},
     error::ReadError,
     fingerprint::Fingerprint,
     frames::{MAX_HANDSHAKE_BYTES, to_frame},
@@ -89,7 +85,7 @@ pub(crate) struct Hello {
     cluster: String,
     /// Whether the caller has a cluster key. If only one end has one, [`Self::check_key_presence`] rejects the caller.
     keyed: bool,
-    /// Makes this handshake unique, and offers the algorithms that protect frames.
+    /// Makes this handshake unique, and shows that the caller runs a supported release.
     pub(super) nonce: Nonce,
     pub(crate) role: Role,
     pub(crate) fields: Fields,
@@ -102,22 +98,19 @@ pub(crate) struct Fields(BTreeMap<u8, Vec<u8>>);
 impl Fields {
     /// Encodes the information that a node sends about itself.
     pub(crate) fn new(info: &HandshakeInfo<Address>) -> Self {
-        let HandshakeInfo { introduction, cluster_id, testimony, supports_membership_changes, address, presence } =
-            info;
+        let HandshakeInfo { introduction, cluster_id, testimony, address, presence } = info;
         let testimony_entries =
             testimony.map(|testimony| testimony.entries()).filter(|testimony_entries| *testimony_entries != [None; 2]);
-        let address = address.as_ref().map(Address::to_string).unwrap_or_default();
 
         // A field whose value is `None` is left out.
         let fields = [
             (INTRODUCTION_FIELD, introduction.as_ref().map(encode_field)),
-            (JOINED_MESSAGES_FIELD, Some(Vec::new())),
-            (MEMBERSHIP_CHANGES_FIELD, supports_membership_changes.then(|| address.into_bytes())),
+            (ADDRESS_FIELD, address.as_ref().map(|address| address.to_string().into_bytes())),
             (CLUSTER_ID_FIELD, Some(encode_field(cluster_id))),
             (TESTIMONY_FIELD, testimony.as_ref().map(encode_field)),
             (PRESENCE_FIELD, presence.as_ref().map(encode_field)),
             (TESTIMONY_ENTRIES_FIELD, testimony_entries.as_ref().map(encode_field)),
-            (LAST_SYNC_FIELD, Some(Vec::new())),
+            (REQUIRED_FIELD, Some(Vec::new())),
         ];
         Self(fields.into_iter().filter_map(|(number, bytes)| Some((number, bytes?))).collect())
     }
@@ -129,7 +122,6 @@ impl Fields {
             introduction: self.introduction().map_err(ReadError::Protocol)?,
             cluster_id: self.cluster_id().map_err(ReadError::Protocol)?,
             testimony: self.testimony().map_err(ReadError::Protocol)?,
-            supports_membership_changes: self.0.contains_key(&MEMBERSHIP_CHANGES_FIELD),
             address: self.address(),
             presence: self.presence(),
         })
@@ -154,13 +146,8 @@ impl Fields {
     /// Returns the other node's address, if it sent a valid one. Only printable ASCII is accepted, because addresses
     /// are logged.
     fn address(&self) -> Option<Address> {
-        let bytes = self.0.get(&MEMBERSHIP_CHANGES_FIELD).filter(|bytes| bytes.iter().all(u8::is_ascii_graphic))?;
+        let bytes = self.0.get(&ADDRESS_FIELD).filter(|bytes| bytes.iter().all(u8::is_ascii_graphic))?;
         str::from_utf8(bytes).ok()?.parse().ok()
-    }
-
-    /// Checks that `node`, which sent these fields, runs a supported release.
-    pub(super) fn check_release(&self, node: NodeId) -> Result<(), String> {
-        if self.0.contains_key(&LAST_SYNC_FIELD) { Ok(()) } else { Err(old_release_message(node)) }
     }
 
     /// Returns the data IDs that the other node sent, if any.
@@ -227,11 +214,10 @@ impl Hello {
     /// Decodes a `Hello`, and checks that the caller runs a supported release. The version is checked first, because it
     /// determines the format of the remaining bytes.
     pub(crate) fn decode(payload: &[u8]) -> Result<Self, ReadError> {
-        let old_caller_error = || ReadError::Protocol(old_release_message("the caller"));
         let hello: Self = match payload.first_chunk().map(|version| u16::from_le_bytes(*version)) {
             // A payload that is too short for a version number gets the decoder's error.
             None | Some(VERSION) => decode(payload)?,
-            Some(..VERSION) => return Err(old_caller_error()),
+            Some(..VERSION) => return Err(ReadError::Protocol(old_release_message("the caller"))),
             // A newer caller may look for "version … of the protocol" to decide whether to retry with this version.
             Some(version) => {
                 return Err(ReadError::Protocol(format!(
@@ -240,10 +226,9 @@ impl Hello {
             }
         };
 
-        if let Some(peer) = hello.peer_id() {
-            hello.fields.check_release(peer).map_err(ReadError::Protocol)?;
-        }
-        if hello.nonce.starts_with(GCM_SIV_OFFER) { Ok(hello) } else { Err(old_caller_error()) }
+        let caller = hello.peer_id().map_or("the caller".to_owned(), |peer| peer.to_string());
+        check_offer(&hello.nonce, caller).map_err(ReadError::Protocol)?;
+        Ok(hello)
     }
 
     /// Encodes the `Hello` as a frame. If very long names make the frame too large, the testimony is left out. The
@@ -313,11 +298,16 @@ fn encode_field(field: &impl Serialize) -> Vec<u8> {
     bytes
 }
 
+/// Checks that `sender` can encrypt its frames.
+pub(super) fn check_offer(nonce: &Nonce, sender: impl Display) -> Result<(), String> {
+    if nonce.starts_with(ENCRYPTION_OFFER) { Ok(()) } else { Err(old_release_message(sender)) }
+}
+
 /// Explains why `sender` is rejected, and how to upgrade it. Both ends of the connection may log this text.
 fn old_release_message(sender: impl Display) -> String {
     format!(
-        "{sender} runs a release older than 0.6.0, which is no longer supported. Upgrade all such nodes and clients to \
-         0.12.2 first, or stop the whole cluster and upgrade everything at once"
+        "{sender} runs a release older than 0.13.0, which is no longer supported. Upgrade all such nodes and clients to \
+         0.16.0 first, or stop the whole cluster and upgrade everything at once"
     )
 }
 
@@ -326,13 +316,12 @@ const VERSION: u16 = 8;
 
 // Field numbers. The module documentation describes each field.
 const INTRODUCTION_FIELD: u8 = 1;
-const JOINED_MESSAGES_FIELD: u8 = 2;
-const MEMBERSHIP_CHANGES_FIELD: u8 = 3;
+const ADDRESS_FIELD: u8 = 3;
 const CLUSTER_ID_FIELD: u8 = 4;
 const TESTIMONY_FIELD: u8 = 5;
 const PRESENCE_FIELD: u8 = 9;
 const TESTIMONY_ENTRIES_FIELD: u8 = 12;
-const LAST_SYNC_FIELD: u8 = 13;
+const REQUIRED_FIELD: u8 = 13;
 
 #[cfg(test)]
 mod tests {

@@ -174,11 +174,6 @@ impl Key {
         self.secret.map(|_| self)
     }
 
-    /// Whether this key has a secret but no certificates, so that only the secret encrypts connections.
-    pub(crate) const fn has_only_secret(&self) -> bool {
-        self.secret.is_some() && self.tls.is_none()
-    }
-
     /// Returns the key to use for retrying without TLS, provided that plaintext is allowed and `reason` is a TLS error.
     pub(crate) fn plaintext_fallback(key: Option<&Self>, reason: &str) -> Option<Self> {
         let key = key?;

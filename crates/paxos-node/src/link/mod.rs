@@ -52,8 +52,6 @@ pub(crate) use error::ReadError;
 #[cfg(test)]
 pub(crate) use frames::to_frame;
 pub(crate) use frames::{Inbound, MAX_VALUE_BYTES, Outbound};
-#[cfg(test)]
-pub(crate) use handshake::old_release;
 pub(crate) use handshake::{CallerHandshake, Channel};
 pub(crate) use hello::{Admission, Challenge, Fields, Hello, Role};
 pub(crate) use hosts::{host_part, remembered_host};

@@ -103,7 +103,6 @@ impl Link {
         let node_id = self.context.identity.node;
         let peer = self.peer;
         let mut logged_failures = LoggedFailures::default();
-        let mut last_warning = None;
 
         loop {
             // The peer's address can change between attempts.
@@ -117,7 +116,7 @@ impl Link {
                 Ok(channel) => {
                     let connected_at = Instant::now();
                     logged_failures = LoggedFailures::default();
-                    self.record_connection(&channel, &mut last_warning);
+                    self.record_connection(&channel);
                     queue.set_connected(true);
 
                     // If this node's address was still unconfirmed in the handshake, the peer may need a new handshake
@@ -169,26 +168,16 @@ impl Link {
         }
     }
 
-    /// Logs and counts a new connection. `last_warning` is when the link last warned that it isn't encrypted.
-    fn record_connection(&self, channel: &Channel<Stream>, last_warning: &mut Option<Instant>) {
+    /// Logs and counts a new connection.
+    fn record_connection(&self, channel: &Channel<Stream>) {
         let node = self.context.identity.node;
         let peer = self.peer;
         let tls = channel.stream.is_encrypted.then_some(true); // `None` omits the log field
         info!(target: "paxos::link", %node, to = %peer, tls, "connected to a peer");
 
-        let may_warn = last_warning.is_none_or(|time| time.elapsed() >= UNENCRYPTED_WARNING_INTERVAL);
-        if channel.is_unencrypted_despite_key() && may_warn {
-            *last_warning = Some(Instant::now());
-            warn!(
-                target: "paxos::link", %node, to = %peer, address = %self.address,
-                "the connection to {peer} is not encrypted, because that node runs release 0.12.2 or earlier. \
-                 Upgrade it"
-            );
-        }
-
         self.context.stats.update_peer(peer, |counts| {
             counts.connected = true;
-            counts.encrypted = !channel.is_plaintext(self.context.key.as_ref());
+            counts.encrypted = channel.stream.is_encrypted;
             counts.connections += 1;
         });
     }
@@ -432,8 +421,6 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How often a link that has fallen back to plaintext tries TLS again.
 const TLS_RETRY_INTERVAL: Duration = Duration::from_secs(2);
-/// The minimum time between two warnings that a link isn't encrypted.
-const UNENCRYPTED_WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// The maximum number of distinct reasons that are logged as warnings.
 const MAX_LOGGED_REASONS: usize = 16;
 /// A connection that lasts longer than this resets the backoff.

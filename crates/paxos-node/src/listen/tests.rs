@@ -9,7 +9,6 @@ mod hostile;
 mod leases;
 mod pasts;
 mod rejections;
-mod unencrypted;
 
 use super::*;
 use crate::{

@@ -122,10 +122,10 @@ fn assert_rejected(address: SocketAddr, bytes: &[u8], reason: &str) {
 }
 
 /// An arbitrary value for the handshake's random nonce.
-const NONCE: [u8; 32] = *b"GCM-SIV1 and 24 bytes of a nonce";
+const NONCE: [u8; 32] = *b"GCM-SIV1ENCRYPT1 and other bytes";
 const HANDSHAKE_VERSION: u16 = 8;
-/// The fields that a peer must send: an empty cluster ID, and the one that marks release 0.6.0 or later.
-const FIELDS: &[(u8, &[u8])] = &[(4, &[0; 8]), (13, &[])];
+/// The field that a peer must send, which is an empty cluster ID.
+const FIELDS: &[(u8, &[u8])] = &[(4, &[0; 8])];
 /// The encoding of the role of a caller that is another node.
 const PEER_ROLE: u32 = 0;
 /// Values for the `has_key` field of a `Hello`.
@@ -152,7 +152,7 @@ fn a_node_rejects_invalid_connections_and_gives_the_reason() {
     assert_rejected(address, b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n", "the data received has an unknown format");
     assert_rejected(address, &frame(&(9_u16, "test", PEER_ROLE, 2_u8, 1_u8, MEMBERSHIP)), "version 9 of the protocol");
     let old_hello = (7_u16, "test", WITHOUT_KEY, NONCE, PEER_ROLE, 2_u8, 1_u8, MEMBERSHIP, PROTOCOL);
-    assert_rejected(address, &frame(&old_hello), "the caller runs a release older than 0.6.0");
+    assert_rejected(address, &frame(&old_hello), "the caller runs a release older than 0.13.0");
     assert_rejected(address, &hello_frame("other", WITHOUT_KEY, 2, 1, MEMBERSHIP), "cluster \"other\"");
     assert_rejected(
         address,

@@ -92,7 +92,7 @@ fn combine(nodes: Vec<StoppedNode>, scope: Scope) -> Result<Draft, BackupError> 
 
     let mut view = StoredLog::combine(&logs).into_view();
     view.content.program = program;
-    Draft::from_log_view(summary, view, Origin::Directory, scope)
+    Draft::from_log_view(summary, view, Origin::Log, scope)
 }
 
 /// The contents of one data directory.

@@ -31,10 +31,8 @@ pub(crate) enum Scope {
 /// Where the content of a draft comes from.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Origin {
-    /// The logs in the directories of stopped nodes.
-    Directory,
-    /// The log of a running node.
-    Records,
+    /// The log that a node stores.
+    Log,
     /// A new snapshot of the current state.
     State,
 }
@@ -71,27 +69,24 @@ impl Draft {
     /// Replaces the log with the state that results from it, unless the user wants the log. `S` must be the node's
     /// state machine.
     pub(crate) fn execute_log<S: State>(&mut self) -> Result<(), BackupError> {
-        if self.scope == Scope::State && self.origin != Origin::State {
+        if self.scope == Scope::State && self.origin == Origin::Log {
             self.content = self.content.executed::<S>(Machine::into_backup_snapshot)?;
             self.origin = Origin::State;
         }
         Ok(())
     }
 
-    /// Builds the backup. Fails if it would contain the log of a stopped node although the user hasn't asked for that.
-    ///
-    /// A running node's log is left only if the node is too old to send its state. That is accepted, because backups
-    /// must keep working until the cluster has been upgraded.
+    /// Builds the backup. Fails if it would contain a log although the user hasn't asked for that.
     pub(crate) fn finish(mut self) -> Result<Backup, BackupError> {
         if self.summary.machine.is_none() {
             self.execute_log::<Store>()?;
         }
-        if self.scope == Scope::State && self.origin == Origin::Directory {
+        if self.scope == Scope::State && self.origin == Origin::Log {
             return Err(BackupError::NeedsCode(self.summary.machine));
         }
 
         let mut backup = Backup::new(&self.summary, self.content)?;
-        backup.has_log = Some(self.origin != Origin::State);
+        backup.has_log = Some(self.origin == Origin::Log);
         Ok(backup)
     }
 }

@@ -41,8 +41,6 @@ pub enum BackupError {
     NoLeader(String),
     /// The node isn't a member of the cluster.
     NoMember(NodeId),
-    /// The node runs a version that is too old to send a backup.
-    Outdated(NodeId),
     /// The node didn't send all of its records. Holds the error from the failed request.
     Unanswered(NodeId, ClientError),
     /// The new cluster has the same name as the cluster that was backed up.
@@ -151,11 +149,6 @@ impl fmt::Display for BackupError {
                 second.display()
             ),
             Self::NoMember(node) => write!(f, "{node} is not a known member of the cluster\nhelp: check the node ID"),
-            Self::Outdated(node) => write!(
-                f,
-                "{node} runs a version that is too old to send a backup\n\
-                 help: upgrade it, or stop a node and back up its data directory"
-            ),
             Self::Unanswered(node, error) => {
                 write!(f, "no backup was taken, because {node} did not send its data: {error}")
             }

@@ -1,9 +1,8 @@
 //! Backup and restore for the key-value store and for custom state machines, running on Multi-Paxos or Raft.
 //!
 //! A backup is a snapshot of the current state, without deleted or overwritten values. The snapshot stays encoded, so a
-//! program can back up a running node, or check or restore a backup, without knowing the application's types. If a node
-//! of version 0.12.2 or earlier runs a custom state machine or the coordination service, it can only send its log, and
-//! the backup then does contain such values. All functions in this module block the calling thread.
+//! program can back up a running node, or check or restore a backup, without knowing the application's types. All
+//! functions in this module block the calling thread.
 //!
 //! ```no_run
 //! use paxos_server::backup::Backup;

@@ -120,20 +120,8 @@ impl Draft {
         scope: Scope,
     ) -> Result<Self, BackupError> {
         let node = client.node();
-        let download = |client, scope| {
-            let mut connection = RemoteNode { client, response_timeout: config.deadline };
-            Self::download(&config.cluster, node, completeness, scope, &mut connection)
-        };
-
-        match download(client, scope) {
-            // During a rolling upgrade, the node may only be able to send its log. It has closed the connection.
-            Err(BackupError::Outdated(_)) if scope == Scope::State => {
-                let client = inspect::connect(config, node, Instant::now() + config.deadline)
-                    .map_err(|error| BackupError::Unanswered(node, error))?;
-                Ok(Self { scope, ..download(client, Scope::Log)? })
-            }
-            result => result,
-        }
+        let mut connection = RemoteNode { client, response_timeout: config.deadline };
+        Self::download(&config.cluster, node, completeness, scope, &mut connection)
     }
 
     /// Downloads a backup from `node`, sending all requests through `connection`.
@@ -144,11 +132,7 @@ impl Draft {
         scope: Scope,
         connection: &mut dyn BackupSource,
     ) -> Result<Self, BackupError> {
-        let to_backup_error = |error| match error {
-            // Check the reason, because a node also closes connections in other cases, such as after a timeout.
-            ClientError::ClosedByNode(reason) if reason.contains(UNKNOWN_REQUEST_ERROR) => BackupError::Outdated(node),
-            error => BackupError::Unanswered(node, error),
-        };
+        let to_backup_error = |error| BackupError::Unanswered(node, error);
 
         // The response to `Founding` names the node's protocol and state machine.
         let Reply::Founding { protocol: protocol_id, .. } =
@@ -174,7 +158,7 @@ impl Draft {
         // Ask this before the download, because decoding many records takes seconds and a node closes idle connections.
         let program =
             connection.send_once(Question::Program.into()).and_then(|reply| unpack(&reply)).map_err(to_backup_error)?;
-        let origin = if scope == Scope::State && summary.machine.is_some() { Origin::State } else { Origin::Records };
+        let origin = if scope == Scope::State && summary.machine.is_some() { Origin::State } else { Origin::Log };
         let mut view = if origin == Origin::State {
             let with_unconfirmed = !summary.is_complete;
             receive_state(connection, with_unconfirmed).map_err(to_backup_error)?.map_err(BackupError::State)?
@@ -308,33 +292,5 @@ pub(super) fn initial_summary(cluster: &str, node: NodeId, protocol_id: &str) ->
     })
 }
 
-/// When a released node closes a connection because it can't decode a request, its reason contains this text, which
-/// comes from `paxos-codec`. The text is part of the protocol, so never reword it.
-const UNKNOWN_REQUEST_ERROR: &str = "value of the expected type";
 /// The delay between attempts to find the leader.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
-
-#[cfg(test)]
-mod tests {
-    use paxos_codec::{decode, encode_long};
-
-    use super::*;
-
-    #[test]
-    fn a_node_is_reported_as_outdated_only_if_it_cannot_decode_a_request() {
-        let is_reported_outdated = |reason: &str| {
-            let mut node = |_: WireRequest| Err(ClientError::ClosedByNode(reason.into()));
-            matches!(
-                Draft::download("paxos", NodeId(1), Completeness::Unknown, Scope::State, &mut node),
-                Err(BackupError::Outdated(_))
-            )
-        };
-
-        let decode_error = decode::<Ask>(&encode_long(&WireRequest::from(Question::Backup)).unwrap()).unwrap_err();
-        assert!(is_reported_outdated(&decode_error.to_string()));
-        assert!(is_reported_outdated("value of the expected type"), "released nodes send exactly these words");
-
-        assert!(!is_reported_outdated("the client has sent nothing for 5s"));
-        assert!(!is_reported_outdated("the client has not read its responses for 30s"));
-    }
-}

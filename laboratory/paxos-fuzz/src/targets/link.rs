@@ -67,7 +67,7 @@ fn encode_hello(is_peer: bool, has_key: bool) -> Vec<u8> {
     const CLIENT_ROLE: u32 = 1;
 
     let identity = node_identity();
-    let nonce = *b"GCM-SIV1 and 24 bytes of a nonce";
+    let nonce = *b"GCM-SIV1ENCRYPT1 and other bytes";
     let common_fields = (VERSION, &identity.cluster, has_key, nonce);
 
     if is_peer {
@@ -77,8 +77,8 @@ fn encode_hello(is_peer: bool, has_key: bool) -> Vec<u8> {
     }
 }
 
-/// The extension fields that a node must send: an empty cluster ID, and the one that marks a supported release.
-const NODE_FIELDS: &[(u8, &[u8])] = &[(4, &[0; 8]), (13, &[])];
+/// The extension field that a node must send, which is an empty cluster ID.
+const NODE_FIELDS: &[(u8, &[u8])] = &[(4, &[0; 8])];
 const CLIENT_FIELDS: &[(u8, &[u8])] = &[];
 
 // Names for the arguments of `encode_hello`.

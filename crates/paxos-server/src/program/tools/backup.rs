@@ -196,11 +196,6 @@ impl Save {
             fields["knows"] = staleness_json;
             text = format!("{text}\n{staleness_text}");
         }
-        if backup.has_log == Some(true) && !self.check && !self.include_log {
-            let node = backup.summary().node;
-            text =
-                format!("{text}\n{node} runs a version that can only send its log. Upgrade it to leave the log out.");
-        }
 
         let headline = if self.check {
             format!("{} is valid", input::display_name(&self.file).display())
