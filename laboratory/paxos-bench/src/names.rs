@@ -1,8 +1,8 @@
 //! Produces the names that tables and figures display for curves and points.
 //!
 //! The names in a [`Cell`] are also keys: CSV and JSON files contain them, and a scenario's expected results and
-//! comparisons with earlier reports use them to find a point. They therefore stay the same, and any change of wording
-//! is applied here, just before display. So are the places, roles and faults that a name mentions.
+//! comparisons with earlier reports use them to find a point. A scenario's own names therefore stay the same, and any
+//! change of wording is applied here, just before display. So are the places, roles and faults that a name mentions.
 
 use std::collections::BTreeSet;
 
@@ -38,17 +38,10 @@ impl Cell {
             (Some(("workload.ask", _)), Some(node)) if !has_leader && has_places => {
                 format!("proposer n{node} in {}", place_of(node))
             }
-            (Some(("faults", value)), _) if value.starts_with('[') && !value.contains('=') => self.list_faults(),
             // In a scenario's own names, a leader or a follower is the target of a fault.
-            (None, _) if !has_leader && mentions_leadership(display_text(part)) => self.list_faults(),
+            (None, _) if !has_leader && mentions_leadership(display_text(part)) => list_faults(self.faults()),
             _ => display_text(part).to_owned(),
         }
-    }
-
-    /// Lists the faults in the syntax of a schedule, without their times.
-    fn list_faults(&self) -> String {
-        let faults: Vec<_> = self.faults().map(|(_, fault)| fault.to_string()).collect();
-        if faults.is_empty() { "no faults".to_owned() } else { faults.join("; ") }
     }
 
     /// Returns the faults as they affect this protocol. Without a leader, a fault of the leader strikes n1.
@@ -59,6 +52,12 @@ impl Cell {
             _ => (*at, fault.clone()),
         })
     }
+}
+
+/// Lists `faults` in the syntax of a schedule, without their times.
+pub(crate) fn list_faults(faults: impl Iterator<Item = (Time, Fault)>) -> String {
+    let faults: Vec<_> = faults.map(|(_, fault)| fault.to_string()).collect();
+    if faults.is_empty() { "no faults".to_owned() } else { faults.join("; ") }
 }
 
 /// Whether `text` applies only to protocols that have a leader.

@@ -86,6 +86,8 @@ impl Question {
                     overridden.leader = overridden.best_leader(cell.contender);
                 }
 
+                self.move_faults_with_leader(&mut overridden, cell);
+
                 let fields = flatten_fields(&overridden);
                 let cell = Cell { setting: self.adapt_setting(overridden, cell, backend), ..cell.clone() };
                 points.push(OverriddenPoint { cell, fields, combination: combination.clone() });
@@ -133,14 +135,10 @@ impl Question {
         ))
     }
 
-    /// Adapts a point's faults, numbers of clients and keys, and run length to its `changed` setting.
-    fn adapt_setting(&self, mut changed: Setting, cell: &Cell, backend: &Backend) -> Setting {
-        let Cell { setting: original, contender, .. } = cell;
-        let explicit = ExplicitSettings { protocol: Some(contender.protocol), ..self.explicit_settings() };
-
-        // A scenario's faults target either its leader or a follower, so they move with the leader. They are at the end
-        // of the list, after any that the user added.
-        let scenario_faults = if explicit.faults { 0 } else { original.faults.len() };
+    /// A scenario's faults target either its leader or a follower, so they move with the leader.
+    fn move_faults_with_leader(&self, changed: &mut Setting, Cell { setting: original, contender, .. }: &Cell) {
+        // They are at the end of the list, after any that the user added.
+        let scenario_faults = if self.explicit_settings().faults { 0 } else { original.faults.len() };
         for (_, fault) in changed.faults.iter_mut().rev().take(scenario_faults) {
             fault.swap_nodes(original.leader, changed.leader);
         }
@@ -149,6 +147,12 @@ impl Question {
                 flaw.swap_nodes(original.leader, changed.leader);
             }
         }
+    }
+
+    /// Adapts a point's fault times, numbers of clients and keys, and run length to its `changed` setting.
+    fn adapt_setting(&self, mut changed: Setting, cell: &Cell, backend: &Backend) -> Setting {
+        let Cell { setting: original, contender, .. } = cell;
+        let explicit = ExplicitSettings { protocol: Some(contender.protocol), ..self.explicit_settings() };
 
         let sets_client_count = |(key, values): &(String, Vec<String>)| key == "clients" && !values[0].starts_with('[');
         if !self.changes.iter().any(sets_client_count) && !self.is_overridden("workload.clients") {

@@ -79,7 +79,11 @@ impl Experiment {
     /// Formats all points as a table. If `from_sending` is true, latency is measured from the moment a request was
     /// sent.
     pub fn table(&self, from_sending: bool) -> String {
-        let mut lines = vec![self.introduction(), self.results.backend.to_string()];
+        let mut lines = vec![self.introduction()];
+        if self.change().is_none() {
+            lines.extend(self.adjustments());
+        }
+        lines.push(self.results.backend.to_string());
         lines.extend(self.results.setup());
         if from_sending {
             let note = "Latency is measured from the moment a request is sent, so it excludes the time spent waiting \

@@ -76,6 +76,13 @@ impl Setting {
         if explicit.length { adjusted } else { Self { length, ..adjusted } }
     }
 
+    /// Whether a fault makes a node, a disk or a link slow.
+    fn has_slowdown(&self) -> bool {
+        self.faults
+            .iter()
+            .any(|(_, fault)| matches!(fault, Fault::Slow(..) | Fault::SlowDisk(..) | Fault::SlowLink(..)))
+    }
+
     fn has_loss(&self) -> bool {
         self.flaws().any(|flaw| flaw.loss() > 0.0)
     }

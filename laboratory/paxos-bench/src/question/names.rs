@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use crate::{Cell, Setting, cell::number_in_label, change::key_of};
+use crate::{Cell, Setting, cell::number_in_label, change::key_of, names::list_faults};
 
 /// A point with the user's overrides applied.
 pub(super) struct OverriddenPoint {
@@ -91,10 +91,11 @@ fn names_from_fields(point: &OverriddenPoint, points: &[OverriddenPoint]) -> (Ve
         !axis_fields.contains(field) && (has_effect || distinguishing_fields.contains(field))
     });
 
-    let to_names = |fields: Vec<String>| {
-        fields.into_iter().map(|field| format!("{field}={}", format_value(&point.fields[&field]))).collect()
+    let to_name = |field: &String| match field.as_str() {
+        "faults" => list_faults(point.cell.setting.faults.iter().cloned()),
+        _ => format!("{field}={}", format_value(&point.fields[field])),
     };
-    (to_names(axis_fields), to_names(curve_fields))
+    (axis_fields.iter().map(to_name).collect(), curve_fields.iter().map(to_name).collect())
 }
 
 /// Returns the index of `item` in `items`, appending it first if it is missing.

@@ -72,8 +72,13 @@ impl Results {
 
         for (index, (rejected, reason)) in rejected_points {
             let longer = &self.points[index];
-            let advice = format!("{reason}: use --set length={}", format_time(longer.cell.setting.length));
-            let missing = longer.missing.clone().unwrap_or(Missing::Failed(advice));
+            let length = format_time(longer.cell.setting.length);
+            let advice = if longer.holds() {
+                format!("use --set length={length}")
+            } else {
+                format!("no run of up to {length} was valid either ({})", longer.why_in_short())
+            };
+            let missing = Missing::Failed(format!("{reason}: {advice}"));
             self.points[index] = Measured { missing: Some(missing), ..rejected };
         }
     }

@@ -33,10 +33,10 @@ impl Measured {
         let is_overloaded = self.is_overloaded();
         let latency = if is_overloaded { 0.0 } else { self.number(&mean_of(|run| &run.from_sending)) };
 
-        // A gap is a result if it follows a lost message, or if an overload makes all the clients time out. Without an
-        // overload, the gaps of real nodes mostly come from the machine.
+        // A gap is a result if it follows a lost message, or if an overload makes all the clients time out although
+        // no node is slow. Without an overload, the gaps of real nodes mostly come from the machine.
         let gap = self.number(&median(Metric::Gap));
-        let has_timeouts = gap * MILLISECOND as f64 > setting.timing.patience as f64;
+        let has_timeouts = gap * MILLISECOND as f64 > setting.timing.patience as f64 && !setting.has_slowdown();
         let ignores_gap = setting.has_loss() || if is_overloaded { has_timeouts } else { is_real };
         let gap = if ignores_gap { 0.0 } else { gap };
 

@@ -3,7 +3,7 @@
 use paxos_catalogue::Protocol;
 
 use super::{ExplicitSettings, LENGTH_IN_LATENCIES, MAX_ESTIMATE, MIN_OPERATIONS_FOR_P99, round_up};
-use crate::{Fault, Setting, Time};
+use crate::{Setting, Time};
 
 impl Setting {
     /// Shortens a run that would write more than [`SUFFICIENT_BYTES`], because every byte costs CPU time.
@@ -50,9 +50,7 @@ impl Setting {
     /// faults and its message loss, or `None` if that can't be estimated.
     fn length_for_large_values(&self, protocol: Protocol) -> Option<Time> {
         // There is no estimate for the time that a slow node or link needs for a value.
-        let is_slowdown =
-            |(_, fault): &(Time, Fault)| matches!(fault, Fault::Slow(..) | Fault::SlowDisk(..) | Fault::SlowLink(..));
-        if self.faults.iter().any(is_slowdown) || self.is_counted() {
+        if self.has_slowdown() || self.is_counted() {
             return None;
         }
 

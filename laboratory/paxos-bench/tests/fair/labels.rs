@@ -161,6 +161,20 @@ fn the_setup_of_a_changed_scenario_lists_its_faults() {
 }
 
 #[test]
+fn ids_name_the_faults_that_moved_with_the_leader() {
+    let labels: Vec<_> = scenario_points("zones", "multi", "leader=3").into_iter().map(|cell| cell.label).collect();
+    assert!(labels.iter().any(|label| label == "crash 3; crash 2"), "{labels:?}");
+}
+
+#[test]
+fn the_users_own_faults_keep_their_times() {
+    let faults = r#"faults=[["100ms","crash-leader"]],[["500ms","crash-leader"]]"#;
+    let Experiment { results, .. } = plan("custom", &["multi"], faults).unwrap();
+    let names: Vec<_> = results.points.iter().map(|point| results.row_name(point)).collect();
+    assert!(names[0].contains("100ms") && names[1].contains("500ms"), "{names:?}");
+}
+
+#[test]
 fn a_leaderless_row_names_its_proposers_place() {
     let Experiment { results, .. } = plan("regions", &[], THREE_REGIONS).unwrap();
     let basic = results.points.iter().find(|point| point.cell.contender.name == "basic").unwrap();

@@ -116,6 +116,13 @@ fn a_length_that_cuts_the_bursts_is_void_and_names_one_that_works() {
     }
 }
 
+#[test]
+fn syncs_that_outlast_the_clients_timeout_still_count_as_gaps() {
+    let changes = "rate=500 slow-disk=2:8000 slow-disk=3:8000 length=3s";
+    let results = measure(plan_with_length(changes, 3_000)).results;
+    assert!(results.points[0].why().starts_with("void: 3s is too short"), "{}", results.points[0].why());
+}
+
 /// The measurement starts at 50 ms.
 #[test]
 fn it_hardly_matters_on_which_side_of_the_warm_ups_end_the_disks_become_slow() {
