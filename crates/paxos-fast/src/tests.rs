@@ -66,18 +66,18 @@ fn only_a_fast_quorum_decides_without_a_timeout() {
     }
 }
 
-/// During a rolling upgrade, old and new versions must reach a decision together without a timeout. An old node sends
-/// its fast vote only to the coordinator, so the test simulates one by dropping the copies addressed to other nodes.
+/// A decision needs no timeout as long as the coordinator receives the fast votes. The test drops the copies that some
+/// nodes address to the others.
 #[test]
-fn a_mixed_version_cluster_decides_without_a_timeout() {
+fn votes_that_reach_only_the_coordinator_need_no_timeout() {
     let quorums = fast_quorums(3);
 
-    // Each bit of the mask marks one node as running the old version.
-    for old_nodes_mask in 0..1 << 3 {
+    // Each bit of the mask marks one node whose copies are lost.
+    for lossy_nodes_mask in 0..1 << 3 {
         let is_lost = |packet: &Packet<Message<char>>| {
             let is_fast_vote = matches!(packet.message, Message::Accepted { ballot: Ballot::FAST, .. });
-            let is_from_old_node = old_nodes_mask & (1 << (packet.from.0 - 1)) != 0;
-            is_fast_vote && packet.to != COORDINATOR && is_from_old_node
+            let is_from_lossy_node = lossy_nodes_mask & (1 << (packet.from.0 - 1)) != 0;
+            is_fast_vote && packet.to != COORDINATOR && is_from_lossy_node
         };
 
         for proposer in quorums.members().iter() {
@@ -94,7 +94,7 @@ fn a_mixed_version_cluster_decides_without_a_timeout() {
                 assert_eq!(
                     world.process(id).learner().learned(),
                     Some(&'a'),
-                    "{id}, asked {proposer}, {old_nodes_mask:b}"
+                    "{id}, asked {proposer}, {lossy_nodes_mask:b}"
                 );
             }
         }

@@ -13,8 +13,7 @@
 //! 3. **Only a new replica panics if the settings differ.** Any other replica has worked with peers that share its
 //!    settings, so it ignores the one that doesn't.
 //!
-//! A restarted replica sends `Hello` only to a peer that has reported other settings, because version 0.12.2 can't
-//! decode the message.
+//! A restarted replica sends `Hello` only to a peer that has reported other settings.
 //!
 //! Neither check runs unless the driver has replayed the replica's [identity](paxos_process::Process::identity). Real
 //! nodes don't, because their store and their handshake make the same comparisons.

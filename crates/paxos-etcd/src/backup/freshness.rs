@@ -40,7 +40,8 @@ pub(super) async fn check(node: &NodeHandle) -> Result<(), Status> {
         }
         Freshness::NoLeader => format!(
             "{id} has no leader, so its backup could be missing acknowledged writes. Try again later, or use another \
-             endpoint. If the cluster has lost its quorum, save what {id} knows with `{} backup FILE --node {}`",
+             endpoint. To save only what {id} knows, run `{} backup FILE --node {}`. If the majority is lost for good, \
+             follow \"Disaster recovery\" in docs/src/backups.md instead",
             program_of(Some(MACHINE)),
             id.0
         ),

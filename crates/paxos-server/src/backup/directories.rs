@@ -18,7 +18,11 @@ use super::{
 };
 use crate::{
     Protocol,
-    data::{bookmark, markers::DIVERGED_FILE, programs},
+    data::{
+        bookmark,
+        markers::{DISAGREEMENT_FILE, DIVERGED_FILE},
+        programs,
+    },
 };
 
 impl Backup {
@@ -81,13 +85,19 @@ fn combine(nodes: Vec<StoppedNode>, scope: Scope) -> Result<Draft, BackupError> 
     let program = nodes.iter().filter_map(|node| node.program.clone()).max_by_key(Program::version);
 
     let (directories, mut logs): (Vec<_>, Vec<_>) = nodes.into_iter().map(|node| (node.directory, node.log)).unzip();
-    StoredLog::check_agreement(&logs).map_err(|Disagreement { logs, slot }| {
+    let to_backup_error = |Disagreement { logs, slot }| {
         let reason = format!("they have different values for slot {}", slot.0);
         BackupError::Mismatch(logs.map(|index| directories[index].clone()), reason)
-    })?;
-    if summary.protocol == Protocol::Raft {
-        let bookmarks: Vec<_> = directories.iter().filter_map(|directory| bookmark::read(directory)).collect();
-        StoredLog::keep_most_up_to_date(&mut logs, &bookmarks);
+    };
+
+    StoredLog::check_agreement(&logs).map_err(to_backup_error)?;
+    if summary.protocol == Protocol::Raft && logs.len() > 1 {
+        for (log, directory) in logs.iter_mut().zip(&directories) {
+            if let Some(bookmark) = bookmark::read(directory) {
+                log.learn_from(bookmark);
+            }
+        }
+        StoredLog::keep_most_up_to_date(&mut logs).map_err(to_backup_error)?;
     }
 
     let mut view = StoredLog::combine(&logs).into_view();
@@ -154,9 +164,14 @@ impl StoppedNode {
             return Some(format!("they belong to different clusters, although both are called {:?}", ours.cluster));
         }
 
-        // Such a node's snapshot may be the newest, and nothing else shows that it is wrong.
-        if let Some(node) = [self, other].iter().find(|node| node.directory.join(DIVERGED_FILE).exists()) {
-            return Some(format!("the state in {} has diverged", node.directory.display()));
+        // A snapshot can hide such a difference from the comparison of the logs.
+        for directory in [&self.directory, &other.directory] {
+            if directory.join(DIVERGED_FILE).exists() {
+                return Some(format!("the state in {} has diverged", directory.display()));
+            }
+            if directory.join(DISAGREEMENT_FILE).exists() {
+                return Some(format!("the node in {} has disagreed with its peers about the log", directory.display()));
+            }
         }
         self.program.as_ref()?.conflict(other.program.as_ref()?)
     }

@@ -118,6 +118,8 @@ impl Backup {
                     && cluster.members.keys().all(|id| restore_node(cluster, *id).is_ok())
             };
             let cluster = LocalCluster::open(directory).ok().filter(is_this_restore);
+            // Taking the lock removes the marker of the interrupted call.
+            let cluster = cluster.filter(|_| LocalCluster::lock(directory).is_ok());
             return cluster.ok_or_else(|| BackupError::Exists(directory.to_owned()));
         }
 

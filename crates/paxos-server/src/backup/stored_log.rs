@@ -166,24 +166,44 @@ impl StoredLog {
         }
     }
 
+    /// Notes that a Raft node knew its log to be committed up to `bookmark`. A bookmark beyond the log has no effect.
+    pub(super) fn learn_from(&mut self, bookmark: Position) {
+        if self.contains(bookmark) {
+            self.learned_end = bookmark.end;
+        }
+    }
+
     /// Removes the entries of all Raft logs except the most up-to-date one (Raft, §5.4.1), because Raft's entries can't
-    /// be mixed. `bookmarks` are positions that the nodes knew to be committed.
+    /// be mixed.
     ///
     /// Without a quorum, the log with the latest term can lack a committed entry from an earlier term (Raft, Figure 8).
     /// A log therefore counts only if it contains the last position that is known to be committed.
-    pub(super) fn keep_most_up_to_date(logs: &mut [Self], bookmarks: &[Position]) {
-        let snapshot_ends = logs.iter().filter_map(|log| log.position_at(log.snapshot.end));
-        let bookmarks = bookmarks.iter().copied().filter(|bookmark| logs.iter().any(|log| log.contains(*bookmark)));
-        let committed = snapshot_ends.chain(bookmarks).max_by_key(|position| position.end);
+    pub(super) fn keep_most_up_to_date(logs: &mut [Self]) -> Result<(), Disagreement> {
+        let committed: Vec<_> = logs.iter().map(|log| log.position_at(log.learned_end)).collect();
+        for logs_to_compare in index_pairs(logs.len()) {
+            let [first, second] = logs_to_compare;
+            let (Some(ours), Some(theirs)) = (committed[first], committed[second]) else { continue };
 
-        let candidates = logs.iter().enumerate().filter(|(_, log)| committed.is_none_or(|end| log.contains(end)));
+            let end = ours.end.min(theirs.end);
+            if logs[first].position_at(end).zip(logs[second].position_at(end)).is_some_and(|(a, b)| a != b) {
+                return Err(Disagreement { logs: logs_to_compare, slot: Slot(end.0 - 1) });
+            }
+        }
+
+        let last_committed = committed.into_iter().flatten().max_by_key(|position| position.end);
+        let candidates = logs.iter().enumerate().filter(|(_, log)| last_committed.is_none_or(|end| log.contains(end)));
         let best = candidates.max_by_key(|(_, log)| (log.last_ballot.map(|ballot| ballot.round), log.entries_end()));
         let best_index = best.map(|(index, _)| index);
 
-        for (_, log) in logs.iter_mut().enumerate().filter(|(index, _)| Some(*index) != best_index) {
-            log.entries.clear();
-            log.last_ballot = None;
+        for (index, log) in logs.iter_mut().enumerate() {
+            if Some(index) == best_index {
+                log.learned_end = last_committed.map_or(log.learned_end, |position| position.end);
+            } else {
+                log.entries.clear();
+                log.last_ballot = None;
+            }
         }
+        Ok(())
     }
 
     /// Whether the node knows that `value` is chosen in `slot`.

@@ -114,6 +114,8 @@ impl Summary {
 
         if *unconfirmed == 0 {
             f.write_str("\nEvery slot in the backup is confirmed to be chosen.")?;
+        } else if unconfirmed == slots {
+            f.write_str("\nNo slot is confirmed to be chosen, so some writes may never have been acknowledged.")?;
         } else {
             write!(
                 f,

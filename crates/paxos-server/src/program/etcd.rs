@@ -53,7 +53,10 @@ pub enum Commands {
     #[command(after_help = NODE_HELP)]
     Node(Box<Node>),
     #[expect(missing_docs, reason = "clap takes the help from `Save`")]
-    #[command(after_help = SAVE_HELP.replace("paxos backup", "paxos etcd backup").replace("cluster/n3", "etcd/n3   "))]
+    #[command(after_help = SAVE_HELP
+        .replace("paxos backup", "paxos etcd backup")
+        .replace("cluster/n3", "etcd/n3   ")
+        .replace("cluster/n", "etcd/n"))]
     #[command(mut_arg("cluster", |arg| arg.help("Cluster directory, or its cluster.toml [default: paxos-etcd]")))]
     Backup(Box<Save>),
     /// Create a new cluster's data from a backup, before starting its nodes

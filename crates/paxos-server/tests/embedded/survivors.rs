@@ -117,10 +117,17 @@ async fn a_raft_log_with_a_later_term_loses_if_it_lacks_a_committed_entry() {
     replace_data(&configs[1], &[RaftRecord::Term(Term(3)), entry(0, 1, 10), entry(1, 3, 21)]);
     assert_eq!(history_in(&combine(&configs[..2]).unwrap()), [10, 21]);
 
-    let [term, end] = [2, 2];
-    let bookmark = [term, end, DigestHasher::new().word(term).word(end).finish()];
-    fs::write(configs[0].data().join("chosen"), bookmark.map(u64::to_le_bytes).concat()).unwrap();
-    assert_eq!(history_in(&combine(&configs[..2]).unwrap()), [10, 11]);
+    let write_bookmark = |config: &Config, term, end| {
+        let bookmark = [term, end, DigestHasher::new().word(term).word(end).finish()];
+        fs::write(config.data().join("chosen"), bookmark.map(u64::to_le_bytes).concat()).unwrap();
+    };
+    write_bookmark(&configs[0], 2, 2);
+    let backup = combine(&configs[..2]).unwrap();
+    assert_eq!((history_in(&backup), backup.summary().unconfirmed), (vec![10, 11], 0));
+
+    // Both entries can be committed only if the cluster has lost some of its promises.
+    write_bookmark(&configs[1], 3, 2);
+    assert_refused([&configs[0], &configs[1]], "different values for slot 1");
 }
 
 #[tokio::test]
@@ -135,8 +142,10 @@ async fn directories_that_do_not_belong_together_are_refused() {
     assert_logs_refused(&configs, [learned(0, 10), learned(0, 20)]);
     assert_logs_refused(&configs, [vote(0, 1, 10), vote(0, 1, 20)]);
 
-    fs::write(configs[2].data().join("diverged"), "0").unwrap();
-    assert_refused([&configs[0], &configs[2]], "has diverged");
+    for (marker, reason) in [("disagreement", "has disagreed"), ("diverged", "has diverged")] {
+        fs::write(configs[2].data().join(marker), "0").unwrap();
+        assert_refused([&configs[0], &configs[2]], reason);
+    }
 }
 
 fn assert_logs_refused<R: Serialize + DeserializeOwned>(configs: &[Config], records: [R; 2]) {

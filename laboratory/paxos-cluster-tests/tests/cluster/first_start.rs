@@ -109,6 +109,7 @@ fn the_restore_of_a_whole_cluster_can_be_repeated() {
         }
 
         succeeds(&mut restore);
+        assert!(!dir.path().join("unfinished").exists(), "{kill}");
         assert_exit(restore.args(["--protocol", "raft"]), EXIT_FAILURE, &["already exists"]);
         true
     });

@@ -74,7 +74,7 @@ pub(crate) const SAVE_HELP: &str = "Examples:
   cargo paxos backup copy.backup --to 10.0.0.1:7001,10.0.0.2:7001,10.0.0.3:7001 --key key
   cargo paxos backup node.backup --node 3                  from a node without a quorum
   cargo paxos backup disk.backup --data paxos-cluster/n3   from a stopped node
-  cargo paxos backup rescue.backup --data n2 --data n5     from all the survivors of a lost majority
+  cargo paxos backup rescue.backup --data paxos-cluster/n1 --data paxos-cluster/n2
   cargo paxos backup shop.backup --check
   cargo paxos backup - | gzip > shop.backup.gz
 

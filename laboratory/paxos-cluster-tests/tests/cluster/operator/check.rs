@@ -113,17 +113,17 @@ impl Site {
             self.start(survivor);
         }
 
-        let backup_file = self.wait_for("`members` says how to save the store", |site| {
+        let backup_command = self.wait_for("`members` says how to save the store", |site| {
             site.follow_node_advice();
             let (_, output) = site.run(&site.command_line("members"));
-            let backup_command =
-                quoted_commands(&output).find(|command| command.contains(&format!("--node {survivor}")))?;
-            let file = backup_command.split(' ').find(|word| word.ends_with(".backup")).unwrap();
-            let (code, _) = site.run(backup_command);
-            (code == 0).then(|| file.to_owned())
+            quoted_commands(&output).find(|command| command.starts_with("paxos backup")).map(str::to_owned)
         });
 
-        let (code, _) = self.run(&format!("paxos restore {backup_file} --data restored --nodes 1"));
+        self.kill(survivor);
+        let (code, output) = self.run(&backup_command.replace("FILE", "saved").replace("DIR", &format!("n{survivor}")));
+        assert_eq!(code, 0, "{output}");
+
+        let (code, _) = self.run("paxos restore saved --data restored --nodes 1");
         assert_eq!(code, 0);
 
         let _node = self.spawn("paxos node --id 1 --config restored/cluster.toml");

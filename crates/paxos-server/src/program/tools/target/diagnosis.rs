@@ -387,7 +387,8 @@ impl Diagnosis<'_> {
                 Some("help: pass --stale to read from a single node, whose data may be out of date".into())
             }
             Purpose::Backup(failed_node) if applied.0 > 0 && failed_node != Some(node) => Some(format!(
-                "help: to back up only {node}, which may lack acknowledged writes, pass `--node {}`",
+                "help: to back up only {node}, which may lack acknowledged writes, pass `--node {}`. If the majority \
+                 is lost for good, follow \"Disaster recovery\" in docs/src/backups.md instead",
                 node.0
             )),
             _ => None,
