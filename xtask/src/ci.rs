@@ -161,10 +161,10 @@ const TEST_STEPS: &[Step] = &[
 /// The steps that run alongside [`TEST_STEPS`]. None of them has a deadline, so they can wait for a free core.
 const LOW_PRIORITY_STEPS: &[Step] = &[
     Step::new("cargo doc --workspace --no-deps --all-features --keep-going").with_env("RUSTDOCFLAGS", "-D warnings"),
-    Step::new("cargo xtask book"),
+    Step::long("cargo xtask book"),
     // `cargo paxos check` builds this selection of features, which no test uses.
     Step::new("cargo clippy --package paxos-lenses --no-default-features -- -D warnings"),
-    Step::new(
+    Step::long(
         "cargo clippy --manifest-path laboratory/rivals/Cargo.toml --target-dir target --all-targets --all-features --keep-going -- -D warnings",
     ),
     Step::new(

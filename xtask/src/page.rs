@@ -1,9 +1,11 @@
 //! `cargo xtask page`: checks the types, lints and formatting of the `paxos play` page, and tests it in a browser. The
-//! checks also cover the essay "Invent Paxos", and the book when it is served from a subdirectory of a site.
+//! checks also cover the essay "Invent Paxos". With `PAXOS_FULL`, they build the book too, and test it when it is
+//! served from a subdirectory of a site.
 //!
 //! The page is plain JavaScript and has no build step. This command installs TypeScript, ESLint and Prettier into
 //! `target/tools`. Node.js 26 and Chromium must be on the `PATH`.
 
+use std::env;
 use std::path::Path;
 use std::process::Command;
 
@@ -31,7 +33,8 @@ pub(crate) fn run(root: &Path) -> Result<()> {
     let lint_result = execute(tool_command("eslint").args(config).args(SCRIPT_DIRS).current_dir(root));
     let format_result = check_formatting(tool_command("prettier").current_dir(root));
 
-    let book_result = book::build(root);
+    // Building the book can mean compiling mdbook, which takes minutes.
+    let book_result = if env::var_os("PAXOS_FULL").is_some() { book::build(root) } else { Ok(None) };
     let bundled_page = book_result.as_ref().ok().and_then(Option::as_deref);
     let browser_result = test_in_browser(root, &play_dir, bundled_page);
 
