@@ -1,6 +1,7 @@
 //! Runs a scenario's points and holds their results. A *point* is one protocol with one setting (a [`Cell`]), and is
 //! run once per seed.
 
+mod length_rule;
 mod lengthening;
 
 use std::{

@@ -3,8 +3,8 @@
 //!
 //! A scenario's times are chosen for its own network, disks and load. If a user makes any of those slower, the times
 //! must grow too. Otherwise a crash would happen during the warm-up, or the measurement would end before the first
-//! response. The new times are based on a rough estimate of the latency, and `checks.rs` decides from the results
-//! whether the measurement was long enough.
+//! response. The new times are based on a rough estimate of the latency, and `results/length_rule.rs` decides from the
+//! results whether the measurement was long enough.
 
 mod checks;
 mod estimates;
@@ -15,7 +15,6 @@ use std::time::Duration;
 
 use paxos_catalogue::Protocol;
 
-pub(crate) use self::checks::TooShort;
 use crate::{Arrivals, Fault, Reads, SECOND, Setting, Time};
 
 /// Which times the user has set explicitly. An explicit warm-up or length is never adjusted, and explicit faults move
@@ -77,13 +76,13 @@ impl Setting {
     }
 
     /// Whether a fault makes a node, a disk or a link slow.
-    fn has_slowdown(&self) -> bool {
+    pub(crate) fn has_slowdown(&self) -> bool {
         self.faults
             .iter()
             .any(|(_, fault)| matches!(fault, Fault::Slow(..) | Fault::SlowDisk(..) | Fault::SlowLink(..)))
     }
 
-    fn has_loss(&self) -> bool {
+    pub(crate) fn has_loss(&self) -> bool {
         self.flaws().any(|flaw| flaw.loss() > 0.0)
     }
 
@@ -211,9 +210,9 @@ pub(crate) fn format_time(time: Time) -> String {
 
 /// The usual minimum warm-up, as a multiple of an operation's latency.
 const WARM_UP_IN_LATENCIES: u64 = 5;
-/// The intended length of a measurement, as a multiple of an operation's latency. One burst of responses more or less then
-/// changes the throughput by at most 5%.
-const LENGTH_IN_LATENCIES: u64 = 20;
+/// The intended length of a measurement, as a multiple of an operation's latency. One burst of responses more or less
+/// then changes the throughput by at most 5%.
+pub(crate) const LENGTH_IN_LATENCIES: u64 = 20;
 /// With message loss, a measurement lasts at least this many election timeouts, memory permitting.
 const LOSSY_LENGTH_IN_TIMEOUTS: u64 = 5;
 /// The minimum number of operations for a meaningful 99th percentile.

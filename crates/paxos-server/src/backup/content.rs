@@ -16,7 +16,7 @@ use paxos_quorums::Quorums;
 use paxos_raft::{self as raft, Term};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use super::{error::BackupError, stored_log::StoredLog};
+use super::error::BackupError;
 
 pub(super) type MultiRecord = multi::Record<Batch>;
 pub(super) type RaftRecord = raft::Record<Batch>;
@@ -35,19 +35,6 @@ pub(crate) struct Content {
 }
 
 impl Content {
-    /// Returns the log that `process` stores, including the entries that it doesn't know to be chosen.
-    pub(crate) fn of_process<P: StoreNode>(process: &P) -> Self {
-        LogView::from_checkpoint::<P>(&process.checkpoint()).content
-    }
-
-    /// Returns the log that `records` describe, without executing it. `process` must be in its initial state.
-    pub(crate) fn of_records<P: StoreNode>(mut process: P, records: &[P::Record]) -> Self {
-        for record in records {
-            process.replay(record.clone());
-        }
-        Self::of_process(&process)
-    }
-
     /// The first slot after the last entry.
     pub(crate) const fn end(&self) -> u64 {
         self.snapshot_end + self.entries.len() as u64
@@ -149,24 +136,8 @@ pub(super) struct LogView {
     /// Whether the node is known to be missing data, because it is recovering, is receiving a snapshot, or was rolled
     /// back to an old copy of its data.
     pub(super) is_behind: bool,
-    /// See [`last_ballot_of`].
+    /// See [`last_ballot_of`](super::last_ballot_of).
     pub(super) last_ballot: Option<Ballot>,
-}
-
-impl LogView {
-    /// Builds the view from a checkpoint of the process `P`.
-    pub(super) fn from_checkpoint<P: StoreNode>(checkpoint: &[P::Record]) -> Self {
-        StoredLog::from_checkpoint::<P>(checkpoint).into_view()
-    }
-}
-
-/// The highest ballot in which `process` has accepted an entry. In Raft, its round is the term of the last entry.
-pub(crate) fn last_ballot_of<P: StoreNode>(process: &P) -> Option<Ballot> {
-    last_ballot::<P>(&process.checkpoint())
-}
-
-pub(super) fn last_ballot<P: StoreNode>(checkpoint: &[P::Record]) -> Option<Ballot> {
-    checkpoint.iter().filter_map(P::accepted_in).max()
 }
 
 /// Describes the snapshot of a node's current state that follows it in a download. Nodes and tools exchange this
@@ -186,9 +157,9 @@ pub(super) trait BackupRecord: Serialize + DeserializeOwned {
     /// A process that writes these records. Its state machine doesn't matter.
     type Process: StoreNode<Record = Self>;
 
-    /// Replays `log` as `node` would after a restart, and returns what the node stores. The cluster's members don't
+    /// Replays `log` as `node` would after a restart, and returns a checkpoint of the node. The cluster's members don't
     /// affect the result.
-    fn replay(node: NodeId, log: Vec<Self>) -> StoredLog;
+    fn replay(node: NodeId, log: Vec<Self>) -> Vec<Self>;
 
     /// The log with which each node of a restored cluster starts.
     fn initial_log(content: &Content) -> Vec<Self>;
@@ -200,7 +171,7 @@ pub(super) trait BackupRecord: Serialize + DeserializeOwned {
 impl BackupRecord for MultiRecord {
     type Process = Service<paxos_multi::Replica<Batch>>;
 
-    fn replay(node: NodeId, log: Vec<Self>) -> StoredLog {
+    fn replay(node: NodeId, log: Vec<Self>) -> Vec<Self> {
         let mut replica =
             paxos_multi::Replica::new(node, single_node_quorums(node), Options::default()).tuned(Tuning::NONE);
         for record in log {
@@ -211,7 +182,7 @@ impl BackupRecord for MultiRecord {
             });
         }
 
-        StoredLog::from_checkpoint::<Self::Process>(&replica.checkpoint())
+        replica.checkpoint()
     }
 
     fn initial_log(content: &Content) -> Vec<Self> {
@@ -227,7 +198,7 @@ impl BackupRecord for MultiRecord {
 impl BackupRecord for RaftRecord {
     type Process = Service<raft::Replica<Batch>>;
 
-    fn replay(node: NodeId, log: Vec<Self>) -> StoredLog {
+    fn replay(node: NodeId, log: Vec<Self>) -> Vec<Self> {
         let mut replica = raft::Replica::new(node, single_node_quorums(node), Options::default()).tuned(Tuning::NONE);
         for record in log {
             // Leave out the members that are stored with a snapshot, because a backup doesn't keep them.
@@ -237,7 +208,7 @@ impl BackupRecord for RaftRecord {
             });
         }
 
-        StoredLog::from_checkpoint::<Self::Process>(&replica.checkpoint())
+        replica.checkpoint()
     }
 
     /// Puts the snapshot and all entries in term 1. Every node starts with these entries, so the first leader commits

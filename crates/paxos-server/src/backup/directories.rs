@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use paxos_kv::{Custom, Program, StateMachine};
 use paxos_node::{Fingerprint, Identity, OldCopy, Store};
-use paxos_process::NodeSet;
+use paxos_process::{NodeId, NodeSet};
 
 use super::{
     content::{BackupRecord, Content, MultiRecord, RaftRecord},
@@ -135,11 +135,9 @@ impl StoppedNode {
 
         let identity = Identity::read(directory)?;
         let summary = initial_summary(&identity.cluster, identity.node, &identity.protocol)?;
-        let mut log = if summary.protocol == Protocol::Raft {
-            RaftRecord::replay(identity.node, Store::read(directory)?)
-        } else {
-            MultiRecord::replay(identity.node, Store::read(directory)?)
-        };
+        let read_log =
+            if summary.protocol == Protocol::Raft { read_log::<RaftRecord> } else { read_log::<MultiRecord> };
+        let mut log = read_log(directory, identity.node)?;
         log.has_lost_data |= OldCopy::check(directory).is_err();
 
         let program = programs::last_program(directory, identity.node)
@@ -187,4 +185,8 @@ impl StoppedNode {
         StateDigest::check::<M>(&self.directory, &content).map_err(|error| BackupError::State(error.to_string()))?;
         Ok(())
     }
+}
+
+fn read_log<R: BackupRecord>(directory: &Path, node: NodeId) -> Result<StoredLog, BackupError> {
+    Ok(StoredLog::from_checkpoint::<R::Process>(&R::replay(node, Store::read(directory)?)))
 }

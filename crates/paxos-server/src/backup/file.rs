@@ -89,10 +89,15 @@ impl Backup {
     ///
     /// Fails if the file already exists or can't be written.
     pub fn save(&self, path: impl AsRef<Path>) -> Result<(), BackupError> {
-        let file = UnfinishedFile::write(self, path.as_ref())?.publish()?;
+        let file = self.write_unfinished(path.as_ref())?.publish()?;
         sync_parent(path.as_ref())?;
         file.keep();
         Ok(())
+    }
+
+    /// Takes the first step of [`save`](Self::save).
+    pub(crate) fn write_unfinished(&self, path: &Path) -> Result<UnfinishedFile, BackupError> {
+        UnfinishedFile::write(self.encoded.as_slice(), path)
     }
 
     /// Writes the complete file, including its checksum, to `sink`.

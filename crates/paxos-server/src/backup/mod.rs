@@ -42,10 +42,11 @@ mod summary;
 mod take;
 mod unfinished;
 
-pub(crate) use content::{Content, last_ballot_of};
+pub(crate) use content::Content;
 pub(crate) use draft::{Draft, Scope};
 pub use error::BackupError;
 pub use file::Backup;
+pub(crate) use stored_log::last_ballot_of;
 pub use summary::Summary;
 pub(crate) use take::Completeness;
-pub(crate) use unfinished::{UnfinishedFile, sync_parent};
+pub(crate) use unfinished::sync_parent;

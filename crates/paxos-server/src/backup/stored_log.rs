@@ -14,7 +14,7 @@ use paxos_messages::{
 };
 use paxos_raft::{Position, Term};
 
-use super::content::{Content, LogView, last_ballot};
+use super::content::{Content, LogView};
 
 /// Everything that a node stores about the log, including the entries beyond a gap.
 #[derive(Clone)]
@@ -230,6 +230,37 @@ impl StoredLog {
         };
         Some(Position { term: Term(ballot.round), end })
     }
+}
+
+impl Content {
+    /// Returns the log that `process` stores, including the entries that it doesn't know to be chosen.
+    pub(crate) fn of_process<P: StoreNode>(process: &P) -> Self {
+        LogView::from_checkpoint::<P>(&process.checkpoint()).content
+    }
+
+    /// Returns the log that `records` describe, without executing it. `process` must be in its initial state.
+    pub(crate) fn of_records<P: StoreNode>(mut process: P, records: &[P::Record]) -> Self {
+        for record in records {
+            process.replay(record.clone());
+        }
+        Self::of_process(&process)
+    }
+}
+
+impl LogView {
+    /// Builds the view from a checkpoint of the process `P`.
+    pub(super) fn from_checkpoint<P: StoreNode>(checkpoint: &[P::Record]) -> Self {
+        StoredLog::from_checkpoint::<P>(checkpoint).into_view()
+    }
+}
+
+/// The highest ballot in which `process` has accepted an entry. In Raft, its round is the term of the last entry.
+pub(crate) fn last_ballot_of<P: StoreNode>(process: &P) -> Option<Ballot> {
+    last_ballot::<P>(&process.checkpoint())
+}
+
+fn last_ballot<P: StoreNode>(checkpoint: &[P::Record]) -> Option<Ballot> {
+    checkpoint.iter().filter_map(P::accepted_in).max()
 }
 
 /// Returns each pair of different indices below `count` once.

@@ -3,13 +3,13 @@
 use std::{
     fs,
     hash::{BuildHasher, RandomState},
-    io,
+    io::{self, Write as _},
     path::{Path, PathBuf},
 };
 
 use paxos_wal::{private_file, sync_directory};
 
-use super::{error::BackupError, file::Backup};
+use super::error::BackupError;
 
 /// A backup file that is deleted when this value is dropped, unless [`keep`](Self::keep) is called.
 pub(crate) struct UnfinishedFile {
@@ -19,15 +19,15 @@ pub(crate) struct UnfinishedFile {
 }
 
 impl UnfinishedFile {
-    /// Writes and syncs `backup` under a temporary name next to `target`.
-    pub(crate) fn write(backup: &Backup, target: &Path) -> Result<Self, BackupError> {
+    /// Writes and syncs `contents` under a temporary name next to `target`.
+    pub(super) fn write(contents: &[u8], target: &Path) -> Result<Self, BackupError> {
         let to_backup_error = |error| BackupError::from_write_error(target, error);
         let mut path = target.as_os_str().to_owned();
         path.push(format!(".unfinished-{:x}", RandomState::new().hash_one(0)));
 
-        let file = private_file().write(true).create_new(true).open(&path).map_err(to_backup_error)?;
+        let mut file = private_file().write(true).create_new(true).open(&path).map_err(to_backup_error)?;
         let unfinished = Self { target: target.to_owned(), path: Some(path.into()) };
-        backup.write_to(&file).and_then(|()| file.sync_all()).map_err(to_backup_error)?;
+        file.write_all(contents).and_then(|()| file.sync_all()).map_err(to_backup_error)?;
         Ok(unfinished)
     }
 

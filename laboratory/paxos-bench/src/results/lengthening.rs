@@ -7,10 +7,10 @@ use std::{
     sync::atomic::{AtomicBool, Ordering::Relaxed},
 };
 
-use super::{Measured, Missing, Results};
+use super::{Measured, Missing, Results, length_rule::TooShort};
 use crate::{
     Setting, Time,
-    window::{TooShort, format_time, round_up},
+    window::{format_time, round_up},
 };
 
 impl Results {

@@ -11,7 +11,7 @@ use tokio::{
 
 use super::{Error, node::EmbeddedNode};
 use crate::{
-    backup::{BackupError, Completeness, Draft, Scope, Summary, UnfinishedFile, sync_parent},
+    backup::{BackupError, Completeness, Draft, Scope, Summary, sync_parent},
     operator::wire::WireRequest,
 };
 
@@ -46,7 +46,7 @@ impl EmbeddedNode {
         let target = path.clone();
         let write_task = spawn_blocking(move || {
             let backup = Draft::download(&cluster, id, completeness, Scope::State, &mut relay_request)?.finish()?;
-            Ok((UnfinishedFile::write(&backup, &target)?, backup.summary().clone()))
+            Ok((backup.write_unfinished(&target)?, backup.summary().clone()))
         });
 
         while let Some((request, reply_sender)) = request_receiver.recv().await {
