@@ -129,6 +129,7 @@ impl StoppedNode {
     }
 
     fn read(directory: &Path) -> Result<Self, BackupError> {
+        directory.metadata().map_err(|error| BackupError::Read(directory.to_owned(), error))?;
         if matches!(directory.join("wal").try_exists(), Ok(false)) {
             return Err(BackupError::NoLog(directory.to_owned()));
         }

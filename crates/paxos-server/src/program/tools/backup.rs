@@ -197,7 +197,12 @@ impl Save {
             text = format!("{text}\n{staleness_text}");
         }
 
+        if self.data.len() > fields["nodes"].as_array().map_or(1, Vec::len) {
+            text += "\nSome of the directories belong to the same node. Check that you haven't left another node out.";
+        }
+
         let headline = if self.check {
+            text += note_on_stored_nodes(&fields);
             format!("{} is valid", input::display_name(&self.file).display())
         } else if let Some(stream) = stream {
             stream.write(&backup).map_err(report_error)?;
@@ -371,6 +376,7 @@ impl Restore {
         let program_hint = custom_machine.map(|name| format!("\nReplace {program} with the program that runs {name}."));
         let instructions = instructions + &program_hint.unwrap_or_default();
 
+        let text = text + note_on_stored_nodes(&fields);
         let fields =
             json!({ "directory": directory, "cluster": cluster_name, "protocol": protocol.name(), "backup": fields });
         tell(
@@ -447,6 +453,15 @@ impl Description {
         let text =
             format!("{}\nKeys: {}. Leases: {}. Revision: {revision}.", self.text, grouped(keys), grouped(leases));
         Self { text, ..self }
+    }
+}
+
+/// Returns the line that follows the description of a file, which doesn't show whether it combines several nodes.
+fn note_on_stored_nodes(fields: &Value) -> &'static str {
+    if fields["complete"] == false {
+        "\nIf the backup combines several nodes, the file names only the first, but has what all of them knew."
+    } else {
+        ""
     }
 }
 
