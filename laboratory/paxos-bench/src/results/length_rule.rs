@@ -49,7 +49,10 @@ impl Measured {
         let subject = if gap > latency { "responses that pause for" } else { "operations that take" };
         let reason =
             format!("{} is too short to measure {subject} {}", format_time(*length), format_time(round_up(period)));
-        Err(TooShort { reason, next_length: round_up(LENGTH_IN_LATENCIES * period) })
+
+        // A gap that fills half of the measurement may have been cut off by its end.
+        let margin = if gap > latency && 2 * period > *length { 2 } else { 1 };
+        Err(TooShort { reason, next_length: round_up(margin * LENGTH_IN_LATENCIES * period) })
     }
 }
 

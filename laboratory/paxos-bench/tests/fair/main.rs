@@ -46,13 +46,9 @@ fn scenario_points(scenario_name: &str, protocol: &str, changes: &str) -> Vec<Ce
 
 /// Runs the scenario's first point once, without trials, and asserts that the run is valid.
 fn run_first_point(scenario_name: &str, protocol: &str, changes: &str) -> Experiment {
-    repeat_first_point(1, scenario_name, protocol, changes)
-}
-
-fn repeat_first_point(run_count: u64, scenario_name: &str, protocol: &str, changes: &str) -> Experiment {
     let cells = vec![scenario_points(scenario_name, protocol, changes).remove(0)];
-    let mut results = Results::new(cells, Backend::Simulator, run_count, PARTIAL_SCENARIO, &set_options(changes));
-    results.measure(0..run_count, &AtomicBool::new(false), &|| {});
+    let mut results = Results::new(cells, Backend::Simulator, 1, PARTIAL_SCENARIO, &set_options(changes));
+    results.measure(0..1, &AtomicBool::new(false), &|| {});
 
     let point = &results.points[0];
     assert!(point.holds(), "{scenario_name}, {protocol}, {changes}: {}", point.why());

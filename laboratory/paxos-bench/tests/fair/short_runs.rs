@@ -6,9 +6,7 @@ use paxos_bench::{Archive, Backend, Effort, Experiment, MILLISECOND, Results, ch
 use rand::{RngExt, SeedableRng, seq::IndexedRandom};
 use rand_chacha::ChaCha8Rng;
 
-use crate::{
-    PARTIAL_SCENARIO, first_point_statistic, repeat_first_point, run_first_point, scenario_points, set_options,
-};
+use crate::{PARTIAL_SCENARIO, first_point_statistic, run_first_point, scenario_points, set_options};
 
 /// Plans one point whose length is `length_ms`, as if the estimate of its latency were far too low.
 fn plan_with_length(changes: &str, length_ms: u64) -> Results {
@@ -44,12 +42,10 @@ fn no_throughput_exceeds_the_clients_divided_by_the_least_latency() {
     }
 }
 
-/// Each sync takes 250 ms, which is longer than the scenario's own measurement. A single run switches between two
-/// rhythms of batches that differ by a quarter, so this compares medians, as `bench` reports them.
+/// Each sync takes 250 ms, which is longer than the scenario's own measurement.
 #[test]
 fn slow_disks_lengthen_an_overloaded_run() {
-    let throughput =
-        |changes: &str| first_point_statistic(&repeat_first_point(3, "custom", "multi", changes), "answered");
+    let throughput = |changes: &str| first_point_statistic(&run_first_point("custom", "multi", changes), "answered");
     let faults = [1, 2, 3].map(|node| format!(r#"["20ms",{{"slow-disk":[{node},1000]}}]"#)).join(",");
 
     for slowdown in ["slow-disk=1:1000 slow-disk=2:1000 slow-disk=3:1000", &format!("faults=[{faults}]")] {
