@@ -1,9 +1,9 @@
-//! Follows the steps of "Disaster recovery" in `docs/src/backups.md`, after three of five nodes are lost.
+//! Follows the steps of "Disaster recovery" in `docs/src/backups.md`. The survivors are n2 and n3.
 
 use std::{fs, path::Path, process::Command};
 
 use paxos_server::{Config, Protocol, Replicated, Start, StateMachine};
-use paxos_testbed::WAIT_LIMIT;
+use paxos_testbed::{WAIT_LIMIT, reserve_addresses};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -16,12 +16,10 @@ use crate::{
 fn the_store_is_restored_from_its_survivors() {
     for protocol in ["multi", "raft"] {
         // n2 misses the second write.
-        let mut old_cluster = Local::start_with(&format!("--protocol {protocol} --nodes 5"));
+        let mut old_cluster = Local::start_with(&format!("--protocol {protocol}"));
         old_cluster.kv_succeeds("put colour blue");
         old_cluster.wait_for_convergence();
-        for node in ["n2", "n3"] {
-            old_cluster.stop_node(node);
-        }
+        old_cluster.stop_node("n2");
         old_cluster.kv_succeeds("put size large");
         old_cluster.stop();
 
@@ -29,11 +27,12 @@ fn the_store_is_restored_from_its_survivors() {
         let machine = new_cluster.path().to_owned();
         copy_survivors(&old_cluster.directory(), &machine);
 
-        let report = run_json(paxos("backup rescue.backup --data n2 --data n5 --json").current_dir(&machine));
-        assert_eq!(report["nodes"], serde_json::json!(["n2", "n5"]));
+        let report = run_json(paxos("backup rescue.backup --data n2 --data n3 --json").current_dir(&machine));
+        assert_eq!(report["nodes"], serde_json::json!(["n2", "n3"]));
         assert_eq!(report["complete"], false);
 
-        succeeds(paxos("restore rescue.backup --cluster cluster").current_dir(&machine));
+        let port = reserve_addresses(3)[0].port();
+        succeeds(paxos(&format!("restore rescue.backup --cluster cluster --port {port}")).current_dir(&machine));
         new_cluster.restart();
         assert_eq!(new_cluster.kv_succeeds("get colour"), "blue\n");
         assert_eq!(new_cluster.kv_succeeds("get size"), "large\n");
@@ -54,12 +53,12 @@ async fn a_custom_state_machine_is_restored_from_its_survivors() {
         // n2 misses the second write.
         let mut nodes = start_cluster(old_dir.path(), 5, |config| config.protocol(protocol)).await;
         nodes[1].apply(5).await.unwrap();
-        nodes.drain(1..3).for_each(drop);
-        nodes[2].apply(2).await.unwrap();
+        drop(nodes.remove(1));
+        nodes[1].apply(2).await.unwrap();
         drop(nodes);
 
         copy_survivors(old_dir.path(), machine.path());
-        let backup = || paxos("backup rescue.backup --data n2 --data n5");
+        let backup = || paxos("backup rescue.backup --data n2 --data n3");
         assert_exit(backup().current_dir(&machine), EXIT_FAILURE, &["--include-log"]);
         succeeds(backup().arg("--include-log").current_dir(&machine));
 
@@ -71,7 +70,7 @@ async fn a_custom_state_machine_is_restored_from_its_survivors() {
 }
 
 fn copy_survivors(cluster_dir: &Path, machine: &Path) {
-    succeeds(Command::new("cp").args(["-a", "n2", "n5"]).arg(machine).current_dir(cluster_dir));
+    succeeds(Command::new("cp").args(["-a", "n2", "n3"]).arg(machine).current_dir(cluster_dir));
 }
 
 async fn start_cluster(dir: &Path, node_count: u8, customise: impl Fn(Config) -> Config) -> Vec<Replicated<Sum>> {
