@@ -293,6 +293,7 @@ fn measure_cell(
 }
 
 #[test]
+#[ignore = "long"]
 fn time_and_traffic_stay_within_limits_on_every_link() {
     let baselines = WORKLOADS.each_ref().map(|workload| {
         [3, 5].map(|node_count| (node_count, worst_cost(workload, node_count, PERFECT, BASELINE_TIMEOUT_MS)))

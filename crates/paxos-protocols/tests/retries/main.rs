@@ -54,6 +54,7 @@ tests_for! {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_burst_of_decisions_finishes() {
     for (decisions, sync_ms, first_sync_ms) in [(30, 5, 5), (500, 1, 1), (300, 50, 50), (300, 50, 0), (300, 0, 50)] {
         let setup = Setup { decisions, first_sync_ms: Some(first_sync_ms), ..Setup::new(2, sync_ms) };

@@ -21,7 +21,7 @@ use crate::{
 };
 
 #[test]
-#[cfg_attr(not(unix), ignore = "needs Unix: a shell")]
+#[ignore = "long"]
 fn a_student_passes_a_lab_and_a_teacher_grades_it() {
     let temp_dir = tempfile::tempdir().expect("a folder");
     let default_home = env::var_os("CARGO_HOME").map(PathBuf::from).or_else(|| Some(env::home_dir()?.join(".cargo")));

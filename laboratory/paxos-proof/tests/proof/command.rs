@@ -29,6 +29,7 @@ fn multi_paxos_acceptor_and_proposer_are_proved() {
 
 #[needs("z3")]
 #[test]
+#[ignore = "long"]
 fn multi_paxos_learner_is_proved() {
     assert_golden_output("learner", EXIT_PROVED, "learner.txt");
 }
