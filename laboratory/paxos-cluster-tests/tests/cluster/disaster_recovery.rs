@@ -34,8 +34,8 @@ fn the_store_is_restored_from_its_survivors() {
         let port = reserve_addresses(3)[0].port();
         succeeds(paxos(&format!("restore rescue.backup --cluster cluster --port {port}")).current_dir(&machine));
         new_cluster.restart();
-        assert_eq!(new_cluster.kv_succeeds("get colour"), "blue\n");
-        assert_eq!(new_cluster.kv_succeeds("get size"), "large\n");
+        assert_eq!(new_cluster.kv_succeeds("get colour"), "blue");
+        assert_eq!(new_cluster.kv_succeeds("get size"), "large");
 
         new_cluster.stop();
         let mut mixed_backup = paxos("backup mixed.backup --data n2 --data cluster/n1");
