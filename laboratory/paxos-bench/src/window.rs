@@ -93,7 +93,10 @@ impl Setting {
                 let length_for_p99 = (MIN_OPERATIONS_FOR_P99 as f64 / rate * SECOND as f64) as Time;
                 (LENGTH_IN_LATENCIES * self.estimated_latency()).max(length_for_p99.min(60 * SECOND))
             }
-            Arrivals::Closed | Arrivals::Counted(_) => LENGTH_IN_LATENCIES * self.typical_latency(protocol),
+            Arrivals::Closed | Arrivals::Counted(_) => {
+                let latencies_for_p99 = MIN_OPERATIONS_FOR_P99 / self.workload.clients as u64;
+                latencies_for_p99.clamp(LENGTH_IN_LATENCIES, MAX_LENGTH_IN_LATENCIES) * self.typical_latency(protocol)
+            }
         };
         let length_for_faults =
             self.last_failure().map_or(0, |at| (at + 2 * self.estimated_failover_time()).saturating_sub(self.warm_up));
@@ -213,6 +216,8 @@ const WARM_UP_IN_LATENCIES: u64 = 5;
 /// The intended length of a measurement, as a multiple of an operation's latency. One burst of responses more or less
 /// then changes the throughput by at most 5%.
 pub(crate) const LENGTH_IN_LATENCIES: u64 = 20;
+/// A closed loop with few clients lasts up to this many latencies, to collect enough operations for a 99th percentile.
+const MAX_LENGTH_IN_LATENCIES: u64 = 50;
 /// With message loss, a measurement lasts at least this many election timeouts, memory permitting.
 const LOSSY_LENGTH_IN_TIMEOUTS: u64 = 5;
 /// The minimum number of operations for a meaningful 99th percentile.

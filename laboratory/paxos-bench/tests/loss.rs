@@ -80,7 +80,7 @@ fn link_drops_the_configured_percentage() {
 #[test]
 fn timeouts_and_run_length_adapt_to_the_links() {
     let high_delay = custom_setting("delay=100ms", None);
-    assert!(high_delay.timing == Timing::WAN && high_delay.length >= 8 * SECOND, "20 times four delays");
+    assert!(high_delay.timing == Timing::WAN && high_delay.length >= 4 * SECOND, "20 round trips");
     assert_eq!(custom_setting("", Some("100ms delay 1 2 1s")).timing, Timing::LAN, "a fault meets the usual timeouts");
 
     assert!(custom_setting("loss=0.1", None).length >= 2 * SECOND);

@@ -264,7 +264,13 @@ fn measurement_that_is_too_short_is_void() {
         ("custom", "workload.arrivals=counted:10", "void: no operation started during the measurement"),
         ("crash", "length=500ms", "void: the run ends too soon after the fault at 500ms: use --set length=1.3s"),
     ] {
-        let point = measure(vec![first_point(scenario_name, &["raft", changes])], 1).points.remove(0);
+        // The options tell the results that the length is the user's own.
+        let options: String = changes.split(' ').map(|change| format!(" --set {change}")).collect();
+        let cells = vec![first_point(scenario_name, &["raft", changes])];
+        let mut results = Results::new(cells, Backend::Simulator, 1, /* whole */ false, &options);
+        results.measure(0..1, &AtomicBool::new(false), &|| {});
+
+        let point = &results.points[0];
         assert!(point.is_void() && point.why().starts_with(expected_prefix), "{changes}: {}", point.why());
     }
 }
