@@ -92,8 +92,9 @@ fn combine(nodes: Vec<StoppedNode>, scope: Scope) -> Result<Draft, BackupError> 
 
     StoredLog::check_agreement(&logs).map_err(to_backup_error)?;
     if summary.protocol == Protocol::Raft && logs.len() > 1 {
-        for (log, directory) in logs.iter_mut().zip(&directories) {
-            if let Some(bookmark) = bookmark::read(directory) {
+        // A bookmark can be ahead of its own node's log, and then only another log may have the committed entries.
+        for bookmark in directories.iter().filter_map(|directory| bookmark::read(directory)) {
+            for log in &mut logs {
                 log.learn_from(bookmark);
             }
         }

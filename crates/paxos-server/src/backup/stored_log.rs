@@ -166,10 +166,12 @@ impl StoredLog {
         }
     }
 
-    /// Notes that a Raft node knew its log to be committed up to `bookmark`. A bookmark beyond the log has no effect.
+    /// Notes that the Raft log is committed up to `bookmark`. This log may end before it, but its earlier entries of
+    /// that term came from the same leader, so they are committed too.
     pub(super) fn learn_from(&mut self, bookmark: Position) {
-        if self.contains(bookmark) {
-            self.learned_end = bookmark.end;
+        let ends = (self.learned_end.0..=bookmark.end.min(self.entries_end()).0).map(Slot);
+        if let Some(end) = ends.rev().find(|&end| self.contains(Position { end, ..bookmark })) {
+            self.learned_end = end;
         }
     }
 

@@ -121,6 +121,14 @@ async fn a_raft_log_with_a_later_term_loses_if_it_lacks_a_committed_entry() {
         let bookmark = [term, end, DigestHasher::new().word(term).word(end).finish()];
         fs::write(config.data().join("chosen"), bookmark.map(u64::to_le_bytes).concat()).unwrap();
     };
+
+    // n3 knew that the entry was committed, but crashed before it had synced its own copy.
+    replace_data(&configs[2], &[RaftRecord::Term(Term(2)), entry(0, 1, 10)]);
+    for end in [2, 5] {
+        write_bookmark(&configs[2], 2, end);
+        assert_eq!(history_in(&combine(&configs).unwrap()), [10, 11]);
+    }
+
     write_bookmark(&configs[0], 2, 2);
     let backup = combine(&configs[..2]).unwrap();
     assert_eq!((history_in(&backup), backup.summary().unconfirmed), (vec![10, 11], 0));
