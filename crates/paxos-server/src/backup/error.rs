@@ -130,7 +130,8 @@ impl fmt::Display for BackupError {
             Self::Log(error) => error.fmt(f),
             Self::Empty(node) => write!(
                 f,
-                "{node} has nothing to back up, perhaps because it has lost its data\nhelp: back up another node"
+                "{node} has nothing to back up, perhaps because it has lost its data\n\
+                 help: back up another node, or add another node's directory with --data"
             ),
             Self::NoLeader(responses) => {
                 write!(f, "no backup was taken, because a complete backup needs a leader with a quorum ({responses})")
@@ -144,7 +145,7 @@ impl fmt::Display for BackupError {
             Self::Mismatch([first, second], reason) => write!(
                 f,
                 "no backup was taken, because {} and {} cannot be combined: {reason}\n\
-                 help: leave out the directory that doesn't belong with the others",
+                 help: leave out the directory that doesn't belong, but keep it, because it may have newer writes",
                 first.display(),
                 second.display()
             ),

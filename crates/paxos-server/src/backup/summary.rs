@@ -37,11 +37,11 @@ pub struct Summary {
     /// Whether the node was recovering from data loss, had received only part of a snapshot, or had been rolled back to
     /// an old copy of its data. A node that is only missing recent entries doesn't count.
     pub is_behind: bool,
-    /// For the backup of a single Raft node, the term of the last entry in its log. The file doesn't store it.
+    /// For an incomplete Raft backup, the term of the last entry in the log. The file doesn't store it.
     #[serde(skip)]
     pub last_term: Option<u64>,
-    /// For the backup of a single Multi-Paxos node, the highest ballot in which it has voted. The file doesn't store
-    /// it.
+    /// For an incomplete Multi-Paxos backup, the highest ballot in which any of its nodes has voted. The file doesn't
+    /// store it.
     #[serde(skip)]
     pub last_ballot: Option<Ballot>,
     /// The nodes that the backup combines, if there are several. The file doesn't store them.
