@@ -24,12 +24,15 @@ impl Experiment {
     pub fn new(scenario: &'static Scenario, results: Results) -> Self {
         let has_setting_labels = results.points.iter().any(|point| point.cell.is_labelled_by_setting());
         let has_overrides = !results.overrides().is_empty();
-        let mut shown = if has_setting_labels || has_overrides && scenario.is_custom() {
+        let is_custom = has_setting_labels || has_overrides && scenario.is_custom();
+        // The scenario's own figures select points by name, so they may find none after the points were renamed.
+        let may_be_renamed = has_overrides && !results.points.is_empty();
+        let own =
+            (!is_custom).then(|| scenario.shows(&results)).filter(|own| !may_be_renamed || !own.figures.is_empty());
+        let mut shown = own.unwrap_or_else(|| {
             let name = scenario.figures().next().unwrap_or(&scenario.name);
             Shown { figures: custom_figures(name, &results), claims: Vec::new() }
-        } else {
-            scenario.shows(&results)
-        };
+        });
         if has_overrides {
             for figure in &mut shown.figures {
                 start_throughput_axes_at_zero(figure);

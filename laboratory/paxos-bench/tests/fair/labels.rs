@@ -46,7 +46,9 @@ fn every_name_agrees_with_its_rows_setting() {
         for (changes, protocols) in
             CHANGES.iter().flat_map(|changes| PROTOCOL_LISTS.iter().map(move |it| (changes, it)))
         {
-            let Some(Experiment { results, .. }) = plan(&scenario.name, protocols, changes) else { continue };
+            let Some(Experiment { results, shown, .. }) = plan(&scenario.name, protocols, changes) else { continue };
+            let needs_figures = !changes.is_empty() && !results.points.is_empty();
+            assert!(!needs_figures || !shown.figures.is_empty(), "{} with `{changes}` has no figure", scenario.name);
 
             let mut names = BTreeSet::new();
             for point in &results.points {
