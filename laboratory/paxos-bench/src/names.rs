@@ -38,8 +38,11 @@ impl Cell {
             (Some(("workload.ask", _)), Some(node)) if !has_leader && has_places => {
                 format!("proposer n{node} in {}", place_of(node))
             }
-            // In a scenario's own names, a leader or a follower is the target of a fault.
-            (None, _) if !has_leader && mentions_leadership(display_text(part)) => list_faults(self.faults()),
+            // In a scenario's own names, a leader or a follower is the target of a fault. A part with quotes is
+            // a piece of the user's JSON instead.
+            (None, _) if !has_leader && !part.contains('"') && mentions_leadership(display_text(part)) => {
+                list_faults(self.faults())
+            }
             _ => display_text(part).to_owned(),
         }
     }

@@ -177,6 +177,15 @@ fn the_users_own_faults_keep_their_times() {
 }
 
 #[test]
+fn the_users_own_faults_are_not_reworded() {
+    let mut cell = scenario_points("custom", "cas", "").remove(0);
+    cell.label = r#"faults=[["100ms", "crash-leader"]]"#.to_owned();
+
+    let results = Results::new(vec![cell.clone()], Backend::Simulator, 1, PARTIAL_SCENARIO, "");
+    assert!(results.points[0].name().contains(&cell.label), "{}", results.points[0].name());
+}
+
+#[test]
 fn a_leaderless_row_names_its_proposers_place() {
     let Experiment { results, .. } = plan("regions", &[], THREE_REGIONS).unwrap();
     let basic = results.points.iter().find(|point| point.cell.contender.name == "basic").unwrap();
