@@ -255,6 +255,28 @@ fn overload_is_reported_even_in_a_run_with_a_fault() {
     assert!(!reports_overload("network=regions rate=100"));
 }
 
+/// Returns why the Raft row of a scenario has no results.
+fn reason_for(scenario_name: &str, changes: &str) -> String {
+    // The options tell the results whether the length is the user's own.
+    let options: String = changes.split(' ').map(|change| format!(" --set {change}")).collect();
+    let cells = vec![first_point(scenario_name, &["raft", changes])];
+    let mut results = Results::new(cells, Backend::Simulator, 1, /* whole */ false, &options);
+    results.measure(0..1, &AtomicBool::new(false), &|| {});
+    results.points[0].why()
+}
+
+#[test]
+fn a_stuck_cluster_is_not_measured_for_hours() {
+    let reason = reason_for("custom", "loss=1-2:100 loss=1-3:100 loss=2-3:100");
+    assert!(reason.contains("seems to be stuck"), "{reason}");
+}
+
+#[test]
+fn a_length_that_cannot_be_tried_is_only_suggested() {
+    let reason = reason_for("custom", "rate=1 network=2000s length=6000s");
+    assert!(reason.contains("try --set length=") && reason.matches("void").count() == 1, "{reason}");
+}
+
 /// A *void* point shows the reason in place of its numbers.
 #[test]
 #[ignore = "long"]
@@ -264,14 +286,8 @@ fn measurement_that_is_too_short_is_void() {
         ("custom", "workload.arrivals=counted:10", "void: no operation started during the measurement"),
         ("crash", "length=500ms", "void: the run ends too soon after the fault at 500ms: use --set length=1.3s"),
     ] {
-        // The options tell the results that the length is the user's own.
-        let options: String = changes.split(' ').map(|change| format!(" --set {change}")).collect();
-        let cells = vec![first_point(scenario_name, &["raft", changes])];
-        let mut results = Results::new(cells, Backend::Simulator, 1, /* whole */ false, &options);
-        results.measure(0..1, &AtomicBool::new(false), &|| {});
-
-        let point = &results.points[0];
-        assert!(point.is_void() && point.why().starts_with(expected_prefix), "{changes}: {}", point.why());
+        let reason = reason_for(scenario_name, changes);
+        assert!(reason.starts_with(expected_prefix), "{changes}: {reason}");
     }
 }
 

@@ -75,6 +75,10 @@ impl Results {
             let length = format_time(longer.cell.setting.length);
             let advice = if longer.holds() {
                 format!("use --set length={length}")
+            } else if longer.is_unmeasured() {
+                format!("try --set length={length}")
+            } else if longer.cell.setting.length == rejected.cell.setting.length {
+                continue; // no repetition was affordable, and the point already says so
             } else {
                 format!("no run of up to {length} was valid either ({})", longer.why_in_short())
             };

@@ -28,6 +28,12 @@ impl Setting {
         let [offered, operations] =
             [Metric::Offered, Metric::Answered].map(|rate| median(rate)(runs) * duration as f64 / SECOND as f64);
 
+        // A stuck cluster has no operations by which to estimate the cost, but its elections and retries go on.
+        let patience = self.timing.patience.max(self.estimated_latency());
+        if operations == 0.0 && !self.is_open_loop() && self.length > MAX_SILENT_TIMEOUTS * patience {
+            return Err("the cluster seems to be stuck".into());
+        }
+
         let takes_minutes = if is_real {
             duration > MAX_REAL_DURATION
         } else {
@@ -62,6 +68,8 @@ const MAX_SIMULATED_OPERATIONS: f64 = 500_000.0;
 /// A request that only waits for a client costs much less than an operation.
 const MAX_SIMULATED_REQUESTS: f64 = 2_000_000.0;
 const MAX_SIMULATED_BYTES: f64 = 10e9;
+/// The number of client timeouts that a closed loop may last without a response.
+const MAX_SILENT_TIMEOUTS: u64 = 100;
 
 // A valid run is repeated for a more precise result only within these limits.
 const MAX_CHEAP_OPERATIONS: f64 = 150_000.0;
