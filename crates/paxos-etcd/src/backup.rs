@@ -96,8 +96,7 @@ async fn send_chunk(responses: &ResponseSender, chunk: &SnapshotResponse) -> Res
 }
 
 /// Splits keys and leases into messages that each fit into one command, unless a single key and its value are too large
-/// for that. The leases come last, because a node that runs an older version starts counting down a lease as soon as it
-/// is loaded.
+/// for that. The leases come last.
 pub(crate) fn split_load(Load { revision, leases, kvs }: Load) -> Vec<Load> {
     let mut key_batches = Vec::new();
     let mut batch = Vec::new();

@@ -2,7 +2,7 @@
 //!
 //! The check has three parts:
 //!
-//! 1. `search.rs` tries every run of a few short scenarios, and shows how to use `paxos-check`.
+//! 1. `search.rs` tries the short runs of a few scenarios, and shows how to use `paxos-check`.
 //! 2. `random.rs` tries many longer runs, which `turns.rs` generates. `finding.rs` shortens the ones that fail.
 //! 3. These two check only safety, and the easiest way to be safe is to do nothing. `progress.rs` therefore runs the
 //!    entries of `schedules.rs`, in which every running node must learn the chosen values.
@@ -181,9 +181,9 @@ Usage:
   cargo check-roles multi    Multi-Paxos: multi.rs and multi/ in the same crates
   cargo check-roles small    paxos-small, the single-file Multi-Paxos
 
-It first looks for a run that does harm, such as choosing two values, among all short runs and many longer random ones.
-It then runs a few fixed schedules in which the faults end, and every running node must learn the result. The verdict
-is the same on every machine.
+It first looks for a run that does harm, such as choosing two values, among the short runs of a few scenarios and many
+longer random ones. It then runs a few fixed schedules in which the faults end, and every running node must learn the
+result. The verdict is the same on every machine.
 
 A failing run goes to stdout as a script, which `cargo paxos run` can replay. Its diagram and explanation go to stderr.
 

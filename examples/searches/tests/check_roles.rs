@@ -90,6 +90,7 @@ const EDITS: &[[&str; 5]] = &[
     ["multi", "paxos-acceptor/src/multi.rs", "ballot < *promised) {\n            refuse(", "ballot < *promised && false) {\n refuse(",
         "promised b1.2; later, n"],
     ["multi", "paxos-multi/src/reads.rs", "if !self.serves() {", "if self.leads().is_none() {", "violated: FreshReads"],
+    // These two learn from half of four nodes. That is safe (Flexible Paxos), but the checker counts only majorities.
     ["basic", "paxos-learner/src/single.rs", "self.quorums.is_phase2(*voters)",
         "2 * voters.len() >= self.quorums.members().len()", "violated: OnlyChosenIsLearned"],
     ["small", "paxos-small/src/replica.rs", "self.quorums.is_phase2(voters.with(from))",

@@ -220,7 +220,7 @@ impl<A: Clone + PartialEq + FromStr> ClusterView<A> {
 
         let configuration = &report.configuration;
         let reported_address = |node| configuration.members.addresses.get(&node)?.parse::<A>().ok();
-        // In a copy of a cluster, a node that runs an older version reports the original's addresses, even for itself.
+        // A report can replace a configured address only if the reporter gives a known address for itself.
         let reports_own_address =
             reported_address(report.node).is_some_and(|address| self.addresses(report.node).contains(&address));
 
