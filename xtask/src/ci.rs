@@ -158,7 +158,7 @@ const TEST_STEPS: &[Step] = &[
         .select_tests("--test fair --test log --test port --test proof --test settings -- --ignored"),
     Step::long("cargo test --workspace").select_tests("--test backlogs --test retries -- --ignored"),
     // The other ignored test in this program is a node, which only the tests may start.
-    Step::long("cargo test --workspace").select_tests("--test course -- --ignored labs::"),
+    Step::long("cargo test --workspace").select_tests("--test course -- --ignored labs::").with_env("PAXOS_FULL", "1"),
 ];
 
 /// The steps that run alongside [`TEST_STEPS`]. None of them has a deadline, so they can wait for a free core.

@@ -38,11 +38,9 @@ after(async () => {
 
 /** @typedef {Awaited<ReturnType<typeof open>>} Page */
 
-let testCount = 0;
-
 /**
- * Runs a test against both the served page and the bundled file, and fails if the page logs an error. Both have the
- * same scripts, so the file gets only every third test, unless `PAXOS_FULL` is set.
+ * Runs a test against both the served page and the bundled file, if it has been built. Fails if the page logs an
+ * error.
  * @param {string} name
  * @param {string} hash
  * @param {(page: Page) => Promise<void>} steps
@@ -50,9 +48,7 @@ let testCount = 0;
  */
 function testPage(name, hash, steps, screen) {
   test(name, () => inPage(url + hash, steps, screen));
-  const skip = testCount % 3 !== 0 && !process.env.PAXOS_FULL;
-  testCount += 1;
-  if (file) test(`${name}, in one file`, { skip }, () => inPage(file + hash, steps, screen));
+  if (file) test(`${name}, in one file`, () => inPage(file + hash, steps, screen));
 }
 
 /** Resolves once the diagram is up to date. The page draws it after everything else. */

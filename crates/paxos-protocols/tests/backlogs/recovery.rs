@@ -3,7 +3,7 @@
 //! which carry a command or part of a snapshot.
 //!
 //! The book shows the results in a table. To update it, run
-//! `UPDATE_GOLDEN=1 cargo test -p paxos-protocols --test backlogs`.
+//! `UPDATE_GOLDEN=1 cargo test -p paxos-protocols --test backlogs -- --ignored`.
 
 use std::{env, fmt::Write, fs, path::Path};
 
